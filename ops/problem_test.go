@@ -504,6 +504,7 @@ func (o openTransaction) Database(context.Context) (store.Database, error) {
 	return store.Database{OldestTransaction: time.Now().Add(-10 * time.Minute), Transaction: "ann, application psql, pid 4711"}, nil
 }
 
+// A description is only text, even if it looks as if it contained a pid.
 func TestOldTransaction(t *testing.T) {
 	t.Parallel()
 	statusTest(t, func(b *testBundle) {
@@ -513,8 +514,8 @@ func TestOldTransaction(t *testing.T) {
 		}
 		want := []ops.Problem{{
 			Kind: "old_transaction", Since: time.Now().Add(-10 * time.Minute),
-			Text: "a transaction has been open since 1999-12-31 23:50:00, which slows down all claims\nann, application psql, pid 4711\nif it is not needed, end it:",
-			Fix:  `psql "$WAYBILL_STORE" -c 'SELECT pg_terminate_backend(4711)'`,
+			Text: "a transaction has been open since 1999-12-31 23:50:00, which slows down all claims\nann, application psql, pid 4711\nend it in the program that has it, and watch the claims:",
+			Fix:  "bridge status --watch",
 		}}
 		if diff := cmp.Diff(want, report.Problems); diff != "" {
 			t.Errorf("problems (-want +got):\n%s", diff)

@@ -13,7 +13,10 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-var _ port.Diagnoser = (*database)(nil)
+var (
+	_ port.Diagnoser    = (*database)(nil)
+	_ port.GrantChecker = (*database)(nil)
+)
 
 func (d *database) Database(ctx context.Context) (store.Database, error) {
 	found, err := d.Diagnose(ctx)
@@ -115,11 +118,10 @@ const longHistory = 10_000
 // findOldTransaction adds the transaction to a diagnosis, or else a warning that it cannot look for one.
 func (s *step) findOldTransaction(into *port.Diagnosis, of settings) error {
 	read := func(r scan.Row, _ *struct{}) error {
-		var thread uint64
 		var who string
-		err := r.Scan(scan.Time(&into.OldestTransaction), &thread, &who)
-		into.Transaction = fmt.Sprint(who, ", connection ", thread)
-		if thread == 0 {
+		err := r.Scan(scan.Time(&into.OldestTransaction), &into.Connection, &who)
+		into.Transaction = fmt.Sprint(who, ", connection ", into.Connection)
+		if into.Connection == 0 {
 			into.Transaction, into.HeldBy = "it has no connection", "xa"
 		}
 		return err

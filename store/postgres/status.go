@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -124,9 +125,16 @@ SELECT id, name, recorded_at, COALESCE(receiver, '')
  WHERE recorded_at >= $1::timestamptz AND suppressed IS NULL AND payload IS NOT NULL
  ORDER BY id DESC, receiver`
 
+var _ port.Diagnoser = (*operations)(nil)
+
 func (o *operations) Database(ctx context.Context) (store.Database, error) {
-	read := func(r scan.Row, d *store.Database) error {
-		return r.Scan(&d.Bytes, scan.Time(&d.OldestTransaction), &d.Transaction, &d.HeldBy, &d.Standby, &d.ReadOnly)
+	found, err := o.Diagnose(ctx)
+	return found.Database, err
+}
+
+func (o *operations) Diagnose(ctx context.Context) (port.Diagnosis, error) {
+	read := func(r scan.Row, d *port.Diagnosis) error {
+		return r.Scan(&d.Bytes, scan.Time(&d.OldestTransaction), &d.Transaction, &d.HeldBy, &d.PID, &d.Standby, &d.ReadOnly)
 	}
 	const what = "read the state of the database"
 	state, err := findOne(ctx, o, what, read, databaseSQL("pg_prepared_xacts", readOnlySettingSQL))
@@ -134,14 +142,14 @@ func (o *operations) Database(ctx context.Context) (store.Database, error) {
 		state, err = findOne(ctx, o, what, read, databaseSQL(noPreparedSQL, "false"))
 	}
 	if err != nil {
-		return store.Database{}, err
+		return port.Diagnosis{}, err
 	}
 	if err := o.addReplicas(ctx, &state); err != nil {
-		return store.Database{}, err
+		return port.Diagnosis{}, err
 	}
 	state.MissingStandby, err = o.missingStandby(ctx)
 	if err != nil {
-		return store.Database{}, err
+		return port.Diagnosis{}, err
 	}
 	hidden, err := o.hiddenRows(ctx, allDeliveringRoles)
 	if len(hidden) > 0 {
@@ -163,12 +171,12 @@ SELECT sum(pg_total_relation_size(oid))::bigint FROM pg_class
 func databaseSQL(prepared, readOnly string) string {
 	return `
 WITH activity AS MATERIALIZED (SELECT * FROM pg_stat_activity), prepared_xacts AS (SELECT * FROM ` + prepared + `)
-SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind, ''),
+SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind, ''), COALESCE(oldest.pid, 0),
        pg_is_in_recovery(), ` + readOnly + `
   FROM (` + sizeSQL + `) AS size (bytes)
   LEFT JOIN LATERAL (
        SELECT began,
-              format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid), ''
+              format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid), '', pid
          FROM activity AS a
         CROSS JOIN LATERAL (SELECT COALESCE(xact_start, (
               SELECT minute FROM waybill.tally
@@ -185,9 +193,9 @@ SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind,
               SELECT FROM prepared_xacts WHERE transaction = a.backend_xmin))
           AND began < now() - interval '1 minute'
         UNION ALL
-       SELECT prepared, gid, 'prepared' FROM prepared_xacts
+       SELECT prepared, gid, 'prepared', 0 FROM prepared_xacts
         WHERE database = current_database() AND prepared < now() - interval '1 minute'
-        ORDER BY 1 LIMIT 1) AS oldest (began, who, kind) ON true`
+        ORDER BY 1 LIMIT 1) AS oldest (began, who, kind, pid) ON true`
 }
 
 // noPreparedSQL is an empty table like pg_prepared_xacts.
@@ -208,7 +216,7 @@ const readOnlySettingSQL = `COALESCE(
           FROM pg_settings WHERE name = 'default_transaction_read_only'))`
 
 // addReplicas replaces the oldest transaction of a state, if a replica or a slot has kept rows for longer.
-func (o *operations) addReplicas(ctx context.Context, state *store.Database) error {
+func (o *operations) addReplicas(ctx context.Context, state *port.Diagnosis) error {
 	read := func(r scan.Row, d *store.Database) error {
 		return r.Scan(scan.Time(&d.OldestTransaction), &d.Transaction, &d.HeldBy)
 	}
@@ -216,6 +224,7 @@ func (o *operations) addReplicas(ctx context.Context, state *store.Database) err
 	for _, d := range found {
 		if state.OldestTransaction.IsZero() || d.OldestTransaction.Before(state.OldestTransaction) {
 			state.OldestTransaction, state.Transaction, state.HeldBy = d.OldestTransaction, d.Transaction, d.HeldBy
+			state.PID = 0
 		}
 	}
 	if sqldb.IsDenied(err) { // some administrators revoke the statistics views

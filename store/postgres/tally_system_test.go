@@ -5,13 +5,25 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
+
+// anotherTransaction answers as if the oldest transaction had changed between two queries.
+type anotherTransaction struct{ store.Store }
+
+func (a anotherTransaction) Database(ctx context.Context) (store.Database, error) {
+	found, err := a.Store.Database(ctx)
+	found.Transaction = "someone else"
+	return found, err
+}
 
 // The role of a program cannot see when others' transactions began, and the operator has to
 // know who slows down the claims.
@@ -58,6 +70,17 @@ func TestDatabaseNamesAnOldTransaction(t *testing.T) {
 			found, err = s.Database(t.Context())
 			return err != nil || found.Transaction != ""
 		})
+		for st, fix := range map[store.Store]string{
+			struct{ store.Store }{s}: fmt.Sprintf("pg_terminate_backend(%d)", pid),
+			anotherTransaction{s}:    "bridge status --watch",
+		} {
+			b.until("the status advises "+fix, func() bool {
+				report, err := ops.Status(t.Context(), st, nil)
+				return err == nil && slices.ContainsFunc(report.Problems, func(p ops.Problem) bool {
+					return p.Kind == "old_transaction" && strings.Contains(p.Fix, fix)
+				})
+			})
+		}
 		s.SetClockOffset(0)
 		want := fmt.Sprintf("%s, application monthly report, pid %d", b.pool.Config().ConnConfig.User, pid)
 		if err != nil || found.Transaction != want || found.OldestTransaction.Sub(began).Abs() > time.Hour {

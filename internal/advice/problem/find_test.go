@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/limit"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -37,6 +38,20 @@ func TestOnlyAnOrderIsAReasonToCancelAnUnplannedEvent(t *testing.T) {
 		s.Subscriptions[0].Blocking = 7
 		if fix := unplanned(s)[0].Remedy.Command; strings.Contains(fix, "cancel") != ordered {
 			t.Errorf("ordered is %t, and the advice is %q", ordered, fix)
+		}
+	}
+}
+
+func TestAnOldTransactionIsEndedByItsSession(t *testing.T) {
+	for want, diagnosis := range map[string]port.Diagnosis{
+		`psql "$WAYBILL_STORE" -c 'SELECT pg_terminate_backend(4711)'`: {PID: 4711},
+		"KILL 12;": {Connection: 12},
+	} {
+		s, _ := stateOfCRM(flow.Rules{})
+		s.Database = diagnosis
+		s.Database.OldestTransaction, s.Database.Transaction = noon.Add(-time.Hour), "ann, pid 1"
+		if _, got := oldTransaction(s)[0].Describe(); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -20,8 +20,9 @@ var batchOverdueKind = definition{
 	Reads:     dueBatches,
 	Reporters: []reporter{overdueBatches},
 	Unless:    allWritesRefused,
-	Remedy:    always("remove the cause, and its event follows within seconds; this lists the open batches:", "bridge batches --open"),
-	Buttons:   showBatches,
+	Remedy: always("remove the cause, and its event follows within seconds; this lists the open batches:",
+		"bridge batches --open"),
+	Buttons: showBatches,
 }
 
 // batchOverdueAfter allows for a relay that cron starts each minute.

@@ -145,7 +145,7 @@ func retryEarlySince(receiver string, since time.Time) string {
 	return "bridge retry --early" + command.ReceiverFlag(receiver) + command.SinceFlag(since)
 }
 
-// deleteSchedule is the SQL that deletes the row of a schedule. It works in both stores.
+// deleteSchedule is the SQL that deletes the row of a schedule. It works in every store.
 func deleteSchedule(table, name string) string {
 	return fmt.Sprintf("DELETE FROM %s WHERE name = %s", table, command.Literal(name))
 }

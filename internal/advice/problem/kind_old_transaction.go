@@ -2,7 +2,6 @@ package problem
 
 import (
 	"fmt"
-	"regexp"
 
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
@@ -19,10 +18,6 @@ var oldTransactionKind = definition{
 	Remedy:    always("end it in the program that has it, and watch the claims:", command.WatchStatus),
 }
 
-// serverProcess matches PostgreSQL's pid or MySQL's connection. It matches only the end, because the name of an
-// application can be any text.
-var serverProcess = regexp.MustCompile(`, (pid|connection) (\d+)$`)
-
 // oldTransaction finds a transaction that makes claims slow, because the database has to
 // keep every row that was deleted since it began.
 func oldTransaction(s *read.State) []Finding {
@@ -36,12 +31,12 @@ func oldTransaction(s *read.State) []Finding {
 		Details: []string{phrase.Brief(s.Database.Transaction)},
 	}
 	name, slows := s.Database.Transaction, fmt.Sprintf(" since %s, which slows down all claims", s.Clock(since))
-	switch pid := serverProcess.FindStringSubmatch(name); {
+	switch {
 	case s.Database.HeldBy == "prepared":
 		found.What = "a prepared transaction has been open" + slows
 		found.Remedy = Remedy{
 			Advice:  "let its transaction manager end it; if its changes are not needed, roll it back:",
-			Command: rollbackPrepared(name),
+			Command: command.PSQL("ROLLBACK PREPARED " + command.Literal(name)),
 		}
 	case s.Database.HeldBy == "replica":
 		found.What = "a replica has kept PostgreSQL from removing dead rows" + slows
@@ -51,35 +46,26 @@ func oldTransaction(s *read.State) []Finding {
 		}
 	case s.Database.HeldBy == "slot":
 		found.What = "an unused replication slot has kept PostgreSQL from removing dead rows" + slows
-		found.Remedy = Remedy{Advice: "start its replica; if that is gone:", Command: dropSlot(name)}
+		found.Remedy = Remedy{
+			Advice:  "start its replica; if that is gone:",
+			Command: command.PSQL("SELECT pg_drop_replication_slot(" + command.Literal(name) + ")"),
+		}
 	case s.Database.HeldBy == "xa":
 		found.What = "a prepared transaction has been open" + slows
 		found.Remedy = Remedy{
 			Advice:  "let its transaction manager end it; if its changes are not needed, use XA ROLLBACK; this SQL lists its id:",
 			Command: "XA RECOVER;",
 		}
-	case pid != nil && pid[1] == "connection":
-		found.Remedy = Remedy{Advice: "if it is not needed, end it with this SQL:", Command: kill(pid[2])}
-	case pid != nil:
-		found.Remedy = Remedy{Advice: "if it is not needed, end it:", Command: endConnection(pid[2])}
+	case s.Database.Connection != 0:
+		found.Remedy = Remedy{ // MySQL's client doesn't accept a URL, so this can't be a command for a shell
+			Advice:  "if it is not needed, end it with this SQL:",
+			Command: fmt.Sprintf("KILL %d;", s.Database.Connection),
+		}
+	case s.Database.PID != 0:
+		found.Remedy = Remedy{
+			Advice:  "if it is not needed, end it:",
+			Command: command.PSQL(fmt.Sprintf("SELECT pg_terminate_backend(%d)", s.Database.PID)),
+		}
 	}
 	return []Finding{found}
-}
-
-// endConnection ends the server process of PostgreSQL with a pid.
-func endConnection(pid string) string {
-	return command.PSQL("SELECT pg_terminate_backend(" + pid + ")")
-}
-
-// kill is the SQL that ends a connection of MySQL. Its client accepts no URL, so this cannot be a command for a shell.
-func kill(connection string) string { return "KILL " + connection + ";" }
-
-// rollbackPrepared ends a prepared transaction of PostgreSQL.
-func rollbackPrepared(id string) string {
-	return command.PSQL("ROLLBACK PREPARED " + command.Literal(id))
-}
-
-// dropSlot deletes a replication slot of PostgreSQL.
-func dropSlot(name string) string {
-	return command.PSQL("SELECT pg_drop_replication_slot(" + command.Literal(name) + ")")
 }

@@ -95,7 +95,11 @@ func (s *State) readServer(ctx context.Context, st store.Store) (err error) {
 			return err
 		}
 	}
+	diagnosed := s.Database.Transaction
 	s.Database.Database, err = st.Database(ctx)
+	if s.Database.Transaction != diagnosed { // never advise ending a different session than the one that the status names
+		s.Database.PID, s.Database.Connection = 0, 0
+	}
 	return err
 }
 
