@@ -62,15 +62,10 @@ HAS_RUN = $(filter command,$(origin RUN))
 # Go starts packages in this order. The longest come first, so that others run while they wait.
 PACKAGES = $(if $(ALL),./store/... ./ops ./bridge ./backend/... ./web ./worker/... ./cli) $(PKG)
 
-# The build tag only adds tests, so `make test-system` selects them by name. Examples cannot use simulated time.
-FIND_TESTS      = grep -rlE --exclude-dir=peers --exclude-dir=sqlmodule --include='*_test.go'
-SYSTEM_FILES    = $(shell $(FIND_TESTS) '^//go:build .*system' .)
-SYSTEM_NAMES    = $(shell sed -n 's/^func \(Test[[:alnum:]_]*\).*/\1/p' $(SYSTEM_FILES) | sort -u | tr '\n' '|')Example.*
-SYSTEM_PACKAGES = $(if $(ALL),$(sort $(dir $(SYSTEM_FILES) $(shell $(FIND_TESTS) '^func Example' .))),$(PKG))
-
-# `make test` leaves MySQL out of these packages, so `make test-mysql` runs their subtests for it, and no others.
-MYSQL_FILES    = $(filter-out $(SYSTEM_FILES),$(shell $(FIND_TESTS) 'stores\.(Each|EachServer|Kinds)\b' .))
-MYSQL_PACKAGES = $(if $(ALL),$(sort $(dir $(MYSQL_FILES))),$(PKG))
+SELECT          = internal/test/select.sh
+SYSTEM_PACKAGES = $(if $(ALL),$(shell $(SELECT) system-packages),$(PKG))
+MYSQL_PACKAGES  = $(if $(ALL),$(shell $(SELECT) mysql-packages),$(PKG))
+SOAK_PACKAGES   = $(if $(ALL),$(shell $(SELECT) soak-packages),$(PKG))
 
 # `make race` looks where goroutines meet: at all tests of CONCURRENT and of RabbitMQ, and at
 # the tests that match SOME_TESTS in SOME_PACKAGES. `make race-all` looks everywhere.
@@ -81,8 +76,6 @@ SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|Tes
 SOME_OF_TOOLS  = TestWatchers|TestAClientThatLeaves|TestLive|TestGauges
 SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 
-SOAK_FILES    = $(shell $(FIND_TESTS) '^//go:build soak$$|internal/test/soak' .)
-SOAK_PACKAGES = $(if $(ALL),$(sort $(dir $(SOAK_FILES))),$(PKG))
 SOAK = WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -count 1 -p 1 -timeout $(LONGER)h $(ARGS)
 
 .DEFAULT_GOAL := help
@@ -112,7 +105,7 @@ test: ## run the quick tests; unchanged packages come from Go's test cache (ARGS
 	@$(GO) list -export $(if $(ALL),./internal/test/... ./store/storetest,$(PKG)) >/dev/null 2>&1 & $(WITH_SERVICES); wait; \
 	$(TOTALS) $(TEST) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(ARGS) $(PACKAGES)
 
-test-system: RUN = ^($(SYSTEM_NAMES))$$
+test-system: RUN = $(shell $(SELECT) system-tests)
 test-system: ## run the tests with processes, RabbitMQ, a browser, other tools or the servers' own timers
 	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); $(TOTALS) $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
 	@$(if $(ALL),$(MAKE) --no-print-directory $(if $(HAS_RUN),,test-mysql) sqlmodule)
@@ -158,7 +151,7 @@ test-newest: ## run the quick tests and the system tests with the versions in cm
 	$(TOTALS) $(SYSTEM) $(ARGS) $(PKG)
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
-	@$(SERVICES) spin && docs/protocol/check.sh $(ARGS)
+	@$(SERVICES) spin && internal/test/model/check.sh $(ARGS)
 
 bench: ## measure Waybill against River, Asynq and Watermill (ARGS=-h lists the options)
 	@$(BENCH) $(ARGS)

@@ -179,7 +179,7 @@ func plainAsynqRunsEachOwedTaskOnce(t *testing.T, db *stores.Database) {
 	if owed := must(b.store.Deliveries(t.Context(), store.Filter{State: "owed"})); len(owed) > 0 {
 		t.Errorf("%d tasks are still owed", len(owed))
 	}
-	if db.Pool != nil { // the tests of package docs drop the tables of the other databases
+	if db.Pool != nil { // the manual's tests drop the tables of the other databases
 		if err := postgres.Drop(t.Context(), db.Pool); err != nil {
 			t.Fatal(err)
 		}

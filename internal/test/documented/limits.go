@@ -14,7 +14,7 @@ import (
 )
 
 // limitsOfPackages has the limits that need a server or much time for a trial. Their packages compare them
-// with their constants. The test of package docs tries all others.
+// with their constants. The test of package manual tries all others.
 var limitsOfPackages = map[string][]string{
 	"cli": {
 		"line of a file",

@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package docs_test
+package manual_test
 
 import (
 	"context"

@@ -1,5 +1,5 @@
-// Package docs_test checks the code and the links of the pages.
-package docs_test
+// Package manual_test checks the code, the links and the figures of the manual in docs.
+package manual_test
 
 import (
 	"os"
@@ -13,21 +13,31 @@ import (
 	"github.com/waybill-go/waybill/declare"
 )
 
-// pages returns the text of each page by its relative path.
+// These are the folders of the repository and of the manual.
+const (
+	repository = "../../../"
+	docs       = repository + "docs/"
+)
+
+// pages returns the text of each page by its path relative to docs.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	for _, pattern := range []string{"../*.md", "*.md", "*/*.md"} {
+	for _, pattern := range []string{repository + "*.md", docs + "*.md", docs + "*/*.md"} {
 		paths, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
+		if err != nil || len(paths) == 0 {
+			t.Fatalf("no page matches %s: %v", pattern, err)
 		}
 		for _, path := range paths {
 			text, err := os.ReadFile(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			pages[path] = string(text)
+			name, err := filepath.Rel(docs, path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pages[name] = string(text)
 		}
 	}
 	return pages
@@ -79,7 +89,7 @@ func TestLinks(t *testing.T) {
 			if target != "" {
 				file = strings.TrimPrefix(filepath.Join(filepath.Dir(path), target), "../docs/")
 			}
-			if _, err := os.Stat(file); err != nil {
+			if _, err := os.Stat(docs + file); err != nil {
 				t.Errorf("%s: the link %s has no target", path, target)
 			} else if anchor != "" && !slices.Contains(anchors(all[file]), anchor) {
 				t.Errorf("%s: %s has no heading #%s", path, file, anchor)

@@ -1,6 +1,6 @@
 //go:build soak
 
-package protocol_test
+package model_test
 
 import "testing"
 

@@ -1,6 +1,9 @@
-package docs_test
+package manual_test
 
 import (
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -55,5 +58,22 @@ func TestLinksOfEarlierReleases(t *testing.T) {
 				t.Errorf("%s has no heading #%s", path, heading)
 			}
 		}
+	}
+}
+
+// Someone who browses docs should see a manual, not a Go package.
+func TestDocsContainsOnlyTheManual(t *testing.T) {
+	t.Parallel()
+	err := fs.WalkDir(os.DirFS(docs), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || strings.HasPrefix(entry.Name(), ".") { // editors leave hidden files
+			return err
+		}
+		if !slices.Contains([]string{".md", ".svg", ".webp", ".png"}, filepath.Ext(path)) {
+			t.Errorf("docs/%s is neither a page nor a picture: tests and their data belong in internal/test/manual", path)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package docs_test
+package manual_test
 
 import (
 	"os"
@@ -20,13 +20,14 @@ var (
 func TestDiffOfPrograms(t *testing.T) {
 	t.Parallel()
 	for name, mostChanged := range map[string]int{"asynq": 15, "rabbitmq": 25} {
-		path := "from-" + name + ".md"
+		path := docs + "from-" + name + ".md"
 		page, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		// The first lines are the names of the programs and their comments.
-		out, _ := exec.Command("sh", "-c", "diff -U1 ../examples/"+name+"-before/main.go ../examples/"+name+"-after/main.go | sed 1,8d").Output()
+		example := repository + "examples/" + name
+		out, _ := exec.Command("sh", "-c", "diff -U1 "+example+"-before/main.go "+example+"-after/main.go | sed 1,8d").Output()
 		diff := hunk.ReplaceAllString(string(out), "@@")
 		if n := len(change.FindAllString(diff, -1)); n == 0 || n > mostChanged {
 			t.Errorf("%s: %d lines are changed, want at most %d", path, n, mostChanged)

@@ -1,4 +1,4 @@
-package docs_test
+package manual_test
 
 import (
 	"fmt"
@@ -21,7 +21,7 @@ var description = regexp.MustCompile(`fqName: "(\w+)", help: "([^"]*)".* constLa
 func TestMetricsTable(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		page, err := os.ReadFile("operate/metrics.md")
+		page, err := os.ReadFile(docs + "operate/metrics.md")
 		if err != nil {
 			t.Fatal(err)
 		}

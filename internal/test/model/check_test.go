@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package protocol_test
+package model_test
 
 import (
 	"context"

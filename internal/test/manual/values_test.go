@@ -1,4 +1,4 @@
-package docs_test
+package manual_test
 
 import (
 	"os"
@@ -14,7 +14,7 @@ import (
 func TestExamplesOfValues(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		page, err := os.ReadFile("configuration.md")
+		page, err := os.ReadFile(docs + "configuration.md")
 		if err != nil {
 			t.Fatal(err)
 		}

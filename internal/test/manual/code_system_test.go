@@ -1,7 +1,6 @@
 //go:build system || soak
 
-// Package docs_test checks the code and the links of the pages.
-package docs_test
+package manual_test
 
 import (
 	"errors"
@@ -82,16 +81,16 @@ func compiled(t *testing.T, imports []*ast.ImportSpec) func(path string) (io.Rea
 		if err != nil {
 			t.Fatal(err)
 		}
-		module := ".."
+		module := repository
 		if strings.HasPrefix(path, "gorm.io/") || strings.HasPrefix(path, "github.com/nats-io/") {
-			module = "../internal/test/sqlmodule"
+			module = "../sqlmodule"
 		}
 		paths[module] = append(paths[module], path)
 	}
 	exports := map[string]string{}
 	for module, paths := range paths {
 		args := []string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}
-		if module != ".." {
+		if module != repository {
 			args = append(args, "-modfile=go.mod") // make test-newest sets that of the root module
 		}
 		list := exec.CommandContext(t.Context(), "go", slices.Concat(args, paths)...)
@@ -104,7 +103,7 @@ func compiled(t *testing.T, imports []*ast.ImportSpec) func(path string) (io.Rea
 		}
 		for line := range strings.Lines(string(out)) {
 			path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-			if _, ok := exports[path]; !ok || module == ".." {
+			if _, ok := exports[path]; !ok || module == repository {
 				exports[path] = file
 			}
 		}

@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package docs_test
+package manual_test
 
 import (
 	"net/http"
@@ -56,7 +56,7 @@ var reg = waybill.NewRegistry()
 func buildShop(t *testing.T, folder string) string {
 	t.Helper()
 	const module = "github.com/waybill-go/waybill"
-	root, err := filepath.Abs("..")
+	root, err := filepath.Abs(repository)
 	if err != nil {
 		t.Fatal(err)
 	}

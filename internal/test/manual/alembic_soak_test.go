@@ -1,6 +1,6 @@
 //go:build soak
 
-package docs_test
+package manual_test
 
 import (
 	"os"
@@ -14,7 +14,7 @@ import (
 // Alembic proposes to drop Waybill's tables, unless it has the filter of sqlite.md.
 func TestAlembicKeepsTheTables(t *testing.T) {
 	t.Parallel()
-	if out, err := exec.CommandContext(t.Context(), "../internal/test/services/services.sh", "drivers").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "../services/services.sh", "drivers").CombinedOutput(); err != nil {
 		t.Fatalf("install Alembic: %v\n%s", err, out)
 	}
 	s := newShell(t, "sqlite:shop.db", "local:", "")

@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package docs_test
+package manual_test
 
 import (
 	"flag"
@@ -23,7 +23,7 @@ var console = regexp.MustCompile("(?ms)^```console\n\\$ bridge ((?:size|simulate
 // change the page and the chart.
 func TestLeaseSizing(t *testing.T) {
 	t.Parallel()
-	const path = "lease-sizing.md"
+	const path = docs + "lease-sizing.md"
 	dir := t.TempDir()
 	page := textOf(t, path)
 	printed := console.ReplaceAllStringFunc(page, func(block string) string {
@@ -32,7 +32,7 @@ func TestLeaseSizing(t *testing.T) {
 	})
 	check(t, path, page, printed)
 	const chart = "lease-sizing.svg"
-	check(t, chart, textOf(t, chart), textOf(t, filepath.Join(dir, chart)))
+	check(t, docs+chart, textOf(t, docs+chart), textOf(t, filepath.Join(dir, chart)))
 }
 
 func textOf(t *testing.T, path string) string {
@@ -77,6 +77,6 @@ func check(t *testing.T, path, kept, printed string) {
 			t.Fatal(err)
 		}
 	} else if diff := cmp.Diff(kept, printed); diff != "" {
-		t.Errorf("%s is out of date: run go test -tags system ./docs -update (-page +now):\n%s", path, diff)
+		t.Errorf("%s is out of date: run go test -tags system ./internal/test/manual -update (-page +now):\n%s", path, diff)
 	}
 }
