@@ -41,8 +41,9 @@ WITH_TOOLS = $(SERVICES) tools || exit 1; $(WITH_SERVICES)
 # Measurements need a PostgreSQL that waits for the disk. Tests do not.
 WITH_DURABLE_SERVICES = export WAYBILL_SERVICES_FSYNC=on; $(WITH_SERVICES)
 
-# demo, build and test pass no flag to the compiler, so that they share one compilation.
+# This summarizes a `go test`. Its first argument is the target that can repeat a failed test.
 TOTALS = $(abspath internal/test/totals.sh)
+# demo, build and test pass no flag to the compiler, so that they share one compilation.
 TEST   = $(GO) test -vet=off -run '$(RUN)'
 # System tests need -count 1, because Go's test cache does not notice a change of the programs that they start.
 # With -p 1, nothing compiles or runs alongside them.
@@ -103,28 +104,32 @@ dist: ## build release archives for Linux and macOS in dist/
 # Several packages already use all cores, and threads within one would only compete for them.
 test: ## run the quick tests; unchanged packages come from Go's test cache (ARGS=-count=1 runs all)
 	@$(GO) list -export $(if $(ALL),./internal/test/... ./store/storetest,$(PKG)) >/dev/null 2>&1 & $(WITH_SERVICES); wait; \
-	$(TOTALS) $(TEST) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(ARGS) $(PACKAGES)
+	$(TOTALS) $@ $(TEST) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(ARGS) $(PACKAGES)
 
 test-system: RUN = $(shell $(SELECT) system-tests)
 test-system: ## run the tests with processes, RabbitMQ, a browser, other tools or the servers' own timers
-	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); $(TOTALS) $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
+	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); $(TOTALS) $@ $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
 	@$(if $(ALL),$(MAKE) --no-print-directory $(if $(HAS_RUN),,test-mysql) sqlmodule)
 
 test-mysql: ## run the quick tests for each database on MySQL (a part of test-system)
-	@$(WITH_SERVICES); WAYBILL_TEST_ONLY=mysql $(TOTALS) $(TEST) -p $(JOBS) -count 1 -skip '^Example' $(ARGS) $(MYSQL_PACKAGES)
+	@$(WITH_SERVICES); WAYBILL_TEST_ONLY=mysql $(TOTALS) $@ $(TEST) -p $(JOBS) -count 1 -skip '^Example' $(ARGS) $(MYSQL_PACKAGES)
 
 race: ## run the tests of concurrent code with the race detector (or all quick tests of PKG)
-	@$(WITH_TOOLS); $(TOTALS) $(TEST) $(RACE) -p $(JOBS) -skip '^Example' $(if $(ALL),$(CONCURRENT),$(PKG))
+	@$(WITH_TOOLS); $(TOTALS) $@ $(TEST) $(RACE) -p $(JOBS) -skip '^Example' $(if $(ALL),$(CONCURRENT),$(PKG))
 ifneq ($(ALL),)
-	@$(WITH_SERVICES); $(TOTALS) $(TEST) $(RACE) -p $(JOBS) -run '$(SOME_TESTS)' $(SOME_PACKAGES)
-	@$(WITH_SERVICES); $(SYSTEM) $(RACE) ./backend/amqp && $(SYSTEM) $(RACE) -run TestRollingRestart ./internal/test/e2e
+	@$(WITH_SERVICES); $(TOTALS) $@ $(TEST) $(RACE) -p $(JOBS) -run '$(SOME_TESTS)' $(SOME_PACKAGES)
+	@$(WITH_SERVICES); $(TOTALS) race-all $(SYSTEM) $(RACE) ./backend/amqp
+	@$(WITH_SERVICES); $(TOTALS) race-all $(SYSTEM) $(RACE) -run TestRollingRestart ./internal/test/e2e
 endif
 
 race-all: ## run the quick tests and the system tests with the race detector
-	@$(WITH_TOOLS); $(TOTALS) $(SYSTEM) $(RACE) $(PKG) && cd $(SQLMODULE) && $(SYSTEM) $(RACE) ./...
+	@$(WITH_TOOLS); $(TOTALS) $@ $(SYSTEM) $(RACE) $(PKG)
+	@$(if $(ALL),$(MAKE) --no-print-directory sqlmodule ARGS="-race $(RACEFLAGS) $$ARGS")
 
+# When this is a part of another target, RUN may only match tests of the main module.
 sqlmodule: ## test only with other libraries: SQL, migration tools, NATS and Standard Webhooks
-	@$(WITH_TOOLS); cd $(SQLMODULE); $(COMPILE) -tags system ./...; $(SYSTEM) $(ARGS) ./...
+	@$(WITH_TOOLS); cd $(SQLMODULE); $(COMPILE) -tags system $(PKG); \
+	$(TOTALS) $(if $(filter-out 0,$(MAKELEVEL)),--allow-none) $@ $(SYSTEM) $(ARGS) $(PKG)
 
 lint: ## run gofmt, go vet and staticcheck
 	@out="$$(gofmt -l .)"; [ -z "$$out" ] || { echo "run gofmt -w on:" $$out >&2; exit 1; }
@@ -148,7 +153,7 @@ newest: ## write the newest versions of the dependencies to cmd/newest.mod, for 
 # GOFLAGS also reaches the programs that tests build.
 test-newest: ## run the quick tests and the system tests with the versions in cmd/newest.mod
 	@$(WITH_TOOLS); export GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(abspath cmd/newest.mod)"; \
-	$(TOTALS) $(SYSTEM) $(ARGS) $(PKG)
+	$(TOTALS) $@ $(SYSTEM) $(ARGS) $(PKG)
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && internal/test/model/check.sh $(ARGS)
