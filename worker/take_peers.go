@@ -17,25 +17,35 @@ type peers struct {
 	mu     sync.Mutex
 	all    []store.Process // nil if the database has not answered
 	readAt time.Time
+	ready  <-chan struct{} // closed when the latest read has ended, or has taken peersWait
 }
 
-const peersKnownFor = 2 * time.Second
+const (
+	peersKnownFor = 2 * time.Second
+	peersWait     = 200 * time.Millisecond
+)
 
-// readPeers returns the rows of all relays and workers. While another slot reads them, it returns the previous copy.
+// readPeers returns the rows of all relays and workers. Messages arrive in bursts, and the previous copy can be missing
+// or hours old, so slots wait for a read that another one has begun. If that read is slow, they make do with the
+// previous copy, because they have other deliveries to run.
 func (w *Worker) readPeers() []store.Process {
 	p := &w.peers
 	p.mu.Lock()
-	all, outdated := p.all, time.Since(p.readAt) >= peersKnownFor
-	if outdated {
-		p.readAt = time.Now()
+	if ready := p.ready; time.Since(p.readAt) < peersKnownFor {
+		p.mu.Unlock()
+		<-ready
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.all
 	}
+	waiting, endWait := context.WithTimeout(w.stopping, peersWait)
+	defer endWait()
+	p.readAt, p.ready = time.Now(), waiting.Done()
 	p.mu.Unlock()
-	if !outdated {
-		return all
-	}
+
 	ctx, cancel := context.WithTimeout(w.stopping, peersKnownFor)
 	defer cancel()
-	all, _ = w.store.Processes(ctx) // takes report a database that fails
+	all, _ := w.store.Processes(ctx) // takes report a database that fails
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.all = all

@@ -3,10 +3,8 @@ package together
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -85,21 +83,50 @@ func TestOwnStaleMessagesAreNoOtherStore(t *testing.T) {
 	})
 }
 
-// randomQueue gives its messages to four workers at random, as a broker does.
-type randomQueue struct {
+// unluckyQueue sends the first n messages of delivery n to the three old workers, and only then one to the canary.
+// A broker chooses at random, but then no time limit would hold for certain.
+type unluckyQueue struct {
 	backend.TaskBackend
-	workers []*worker.Worker
+	workers []*worker.Worker // the first one is the canary
 	running sync.WaitGroup
-	sent    atomic.Int64
+
+	mu   sync.Mutex
+	sent map[int64][]time.Time // by delivery
 }
 
-func (q *randomQueue) Enqueue(_ context.Context, _ string, messages []waybill.Message) error {
+func (q *unluckyQueue) Enqueue(_ context.Context, _ string, messages []waybill.Message) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	for _, message := range messages {
-		q.sent.Add(1)
-		w := q.workers[rand.New(rand.NewPCG(uint64(message.DeliveryID), uint64(message.ClaimedAt.UnixMicro()))).IntN(4)]
+		id, w := message.DeliveryID, q.workers[0]
+		if misses := int64(len(q.sent[id])); misses < id {
+			w = q.workers[1+(id+misses)%3]
+		}
+		q.sent[id] = append(q.sent[id], time.Now())
 		q.running.Go(func() { _ = w.Deliver(context.Background(), message) })
 	}
 	return nil
+}
+
+// totals returns the number of messages, and the longest time between two messages of a delivery.
+func (q *unluckyQueue) totals() (sent int, longestGap time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, times := range q.sent {
+		sent += len(times)
+		for i := 1; i < len(times); i++ {
+			longestGap = max(longestGap, times[i].Sub(times[i-1]))
+		}
+	}
+	return sent, longestGap
+}
+
+// slowProcesses makes sure that a worker's other slots need the list of processes while the first is still reading it.
+type slowProcesses struct{ store.Store }
+
+func (s slowProcesses) Processes(ctx context.Context) ([]store.Process, error) {
+	time.Sleep(20 * time.Millisecond)
+	return s.Store.Processes(ctx)
 }
 
 func TestCanaryGetsItsDeliveriesSoon(t *testing.T) {
@@ -109,14 +136,14 @@ func TestCanaryGetsItsDeliveriesSoon(t *testing.T) {
 			const events = 20
 			s := newShop(t, stores.SQLite(t, testDatabase))
 			old, added := s.receiver("mail", "placed"), s.receiver("crm", "changed", inLane("mail"))
-			queue := new(randomQueue)
+			queue := &unluckyQueue{sent: map[int64][]time.Time{}}
 			t.Cleanup(queue.running.Wait)
 			for i := range 4 {
 				declared := []declaration{old}
 				if i < canaries {
 					declared = append(declared, added)
 				}
-				w := must(worker.New(worker.Config{Store: s.open(declared...), Logger: s.logger}))(s)
+				w := must(worker.New(worker.Config{Store: slowProcesses{s.open(declared...)}, Logger: s.logger}))(s)
 				queue.workers = append(queue.workers, w)
 				queue.running.Go(func() { _ = w.Run(t.Context()) })
 			}
@@ -129,7 +156,11 @@ func TestCanaryGetsItsDeliveriesSoon(t *testing.T) {
 			if canaries == 1 && len(s.seen()) != events {
 				t.Errorf("%d of %d deliveries have run after 30 s", len(s.seen()), events)
 			}
-			if sent := queue.sent.Load(); canaries == 0 && sent > 7*events {
+			sent, longestGap := queue.totals()
+			if canaries == 1 && longestGap > 2*time.Second {
+				t.Errorf("a delivery waited %s for its next message, although a canary runs", longestGap)
+			}
+			if canaries == 0 && sent > 7*events {
 				t.Errorf("%d messages in 30 s for %d deliveries that no worker can run", sent, events)
 			}
 		})
