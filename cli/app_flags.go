@@ -114,6 +114,7 @@ func fromVariables(flags *pflag.FlagSet, name string, names ...string) {
 func readEnvironment(cmd *cobra.Command) error {
 	var errs []error
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+		flag = settingOf(cmd, flag.Name)
 		variable := variableOf(flag)
 		if flag.Changed || variable == "" {
 			return
@@ -123,6 +124,14 @@ func readEnvironment(cmd *cobra.Command) error {
 		}
 	})
 	return errors.Join(errs...)
+}
+
+// settingOf returns the flag with Waybill's own setting, even if the application's command has a flag of that name.
+func settingOf(cmd *cobra.Command, name string) *pflag.Flag {
+	if global := cmd.Root().PersistentFlags().Lookup(name); global != nil && cmd.Annotations[ofApplication] != "" {
+		return global
+	}
+	return cmd.Flags().Lookup(name)
 }
 
 func getenv(name string) string { return parse.Unquote(os.Getenv(name)) }
@@ -154,7 +163,7 @@ func keepGiven(cmd *cobra.Command, replace func()) {
 
 // source returns the flag or the environment variable that has the value, for errors.
 func source(cmd *cobra.Command, name string) string {
-	flag := cmd.Flags().Lookup(name)
+	flag := settingOf(cmd, name)
 	if variable := variableOf(flag); variable != "" && getenv(variable) == flag.Value.String() {
 		return variable
 	}

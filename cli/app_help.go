@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -10,62 +11,53 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Each command accepts all global flags, so that a script can pass the same ones to each. But its help lists only those
-// that do something for it.
-var (
-	logFlags    = []string{"log-level", "log-format"}
-	storeFlags  = []string{"store", "namespace"}
-	queueFlags  = []string{"backend", "fallback-backend"}
-	notifyFlags = []string{"poll-only", "notify-interval"}
-	readerFlags = slices.Concat(storeFlags, logFlags, []string{"receivers"})
+// globalsInHelp is the annotation with the global flags that do something for a command. Each command accepts all of
+// them, so that a script can pass the same ones to each, but its help lists only these. The default is readerFlags.
+const globalsInHelp = "waybill-globals-in-help"
+
+// These are the values of globalsInHelp. Each ends with a space, so that you can join them with +.
+const (
+	noFlags      = " "
+	logFlags     = "log-level log-format "
+	storeFlags   = "store namespace "
+	queueFlags   = "backend fallback-backend "
+	notifyFlags  = "poll-only notify-interval "
+	readerFlags  = storeFlags + logFlags + "receivers "
+	writerFlags  = readerFlags + notifyFlags // for commands that can make deliveries due, and then notify the relays
+	serviceFlags = readerFlags + queueFlags + notifyFlags + "max-conns "
 )
 
 func globalFlagsOf(cmd *cobra.Command) []string {
-	if cmd.Annotations[ofApplication] != "" {
-		return slices.Concat(readerFlags, notifyFlags)
+	byDefault := readerFlags
+	if top := strings.Fields(cmd.CommandPath())[1]; top == "help" || top == "completion" { // Cobra adds these
+		byDefault = noFlags
 	}
-	switch path := strings.Fields(cmd.CommandPath())[1:]; {
-	case slices.Contains([]string{"version", "health", "help", "completion", "simulate"}, path[0]):
-		return nil
-	case path[0] == "demo":
-		return logFlags
-	case path[0] == "migrate":
-		return slices.Concat(storeFlags, queueFlags, logFlags)
-	case slices.Contains([]string{"run", "relay", "worker", "ui"}, path[0]):
-		return slices.Concat(readerFlags, queueFlags, notifyFlags, []string{"max-conns"})
-	case slices.Contains([]string{"status", "size"}, path[0]):
-		return slices.Concat(readerFlags, queueFlags)
-	case slices.Contains(notifyingCommands, strings.Join(path, " ")):
-		return slices.Concat(readerFlags, notifyFlags)
-	}
-	return readerFlags
+	return strings.Fields(cmp.Or(cmd.Annotations[globalsInHelp], byDefault))
 }
 
-// notifyingCommands can make deliveries due, and then notify the relays.
-var notifyingCommands = []string{"fire", "retry", "replay", "cancel", "pause", "resume", "limit", "batches cancel"}
+// flagGroups is the annotation with the headings in a command's help. Each line has a title and the names of its
+// flags, separated by tabs.
+const flagGroups = "waybill-flag-groups"
 
-// flagGroup is a heading in the help of a command, with the names of its flags.
+// groupFlags adds a heading to the help of a command with many flags. Flags that are in no group come last.
+func groupFlags(cmd *cobra.Command, title string, names ...string) {
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	cmd.Annotations[flagGroups] += title + "\t" + strings.Join(names, "\t") + "\n"
+}
+
 type flagGroup struct {
 	title string
 	names []string
 }
 
-// flagGroups has the commands with many flags. The usual flags come first, and those in no group last.
-var flagGroups = map[string][]flagGroup{
-	"retry": {
-		{"Select deliveries", []string{
-			"receiver", "since", "error", "event", "target", "status", "correlation-id", "dedupe-key", "key", "queue",
-		}},
-		{"Include those that have not failed", []string{"now", "early", "lost"}},
-		{"Send with care", []string{"dry-run", "rate", "limit", "wait", "timeout"}},
-	},
-	"size": {
-		{"The load", []string{"arrivals", "backlog", "outage", "live", "lane"}},
-		{"The time of a run", []string{"run", "cv", "p50", "p99"}},
-		{"The goal", []string{"within", "confidence", "check"}},
-		{"The workers", []string{"slots", "processes", "receiver-count", "rate-limit", "rate"}},
-		{"The queue lease without a window", []string{"no-window", "lease", "stale-cost", "table", "plot"}},
-	},
+func flagGroupsOf(cmd *cobra.Command) (groups []flagGroup) {
+	for line := range strings.Lines(cmd.Annotations[flagGroups]) {
+		title, names, _ := strings.Cut(line, "\t")
+		groups = append(groups, flagGroup{title, strings.Fields(names)})
+	}
+	return groups
 }
 
 // setUsage replaces the end of the help in all commands below root.
@@ -89,11 +81,9 @@ func printUsage(out io.Writer, cmd *cobra.Command) {
 
 	own, title := cmd.LocalFlags(), "Flags"
 	var listed, rest []string
-	if cmd.Parent() == cmd.Root() && cmd.Annotations[ofApplication] == "" {
-		for _, group := range flagGroups[cmd.Name()] {
-			printFlags(out, group.title, own, group.names)
-			listed, title = append(listed, group.names...), "Other flags"
-		}
+	for _, group := range flagGroupsOf(cmd) {
+		printFlags(out, group.title, own, group.names)
+		listed, title = append(listed, group.names...), "Other flags"
 	}
 	own.VisitAll(func(flag *pflag.Flag) {
 		if !slices.Contains(listed, flag.Name) {

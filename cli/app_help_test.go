@@ -27,7 +27,7 @@ func TestHelpListsEachOwnFlagOnceAndOnlyUsefulGlobalOnes(t *testing.T) {
 					t.Errorf("%s lists --%s %d times", cmd.CommandPath(), flag.Name, n)
 				}
 			})
-			for _, group := range flagGroups[strings.TrimPrefix(cmd.CommandPath(), "bridge ")] {
+			for _, group := range flagGroupsOf(cmd) {
 				for _, name := range group.names {
 					if cmd.Flag(name) == nil || !strings.Contains(printed, group.title) {
 						t.Errorf("%s lacks --%s or its heading %q", cmd.CommandPath(), name, group.title)

@@ -20,6 +20,9 @@ import (
 
 // An id, a receiver or a key must mean the same in every command. So all commands read them with this file.
 
+// notForTasks is the annotation of a command that doesn't apply to Asynq tasks, and so gets no --queue.
+const notForTasks = "waybill-not-for-tasks"
+
 // addOtherFlagNames adds --key as an alias of --target, and --queue as one of --receiver.
 func addOtherFlagNames(cmd *cobra.Command) {
 	flags := cmd.Flags()
@@ -33,8 +36,7 @@ func addOtherFlagNames(cmd *cobra.Command) {
 			return set("target", key)
 		})
 	}
-	aboutEvents := slices.Contains([]string{"replay", "dismiss", "unsubscribe"}, cmd.Name()) // tasks are never missed
-	if flags.Lookup("receiver") != nil && !aboutEvents {
+	if flags.Lookup("receiver") != nil && cmd.Annotations[notForTasks] == "" {
 		flags.Func("queue", "like --receiver, for an Asynq `queue`", func(queue string) error {
 			if queue == "" {
 				return errEmpty

@@ -27,7 +27,7 @@ func (a *app) noEffect(setting, reason string) {
 // of several kinds share an environment.
 func (a *app) unused(cmd *cobra.Command, reason string, flags ...string) {
 	for _, name := range flags {
-		if cmd.Flags().Changed(name) {
+		if flag := settingOf(cmd, name); flag != nil && flag.Changed {
 			a.noEffect("--"+name, reason)
 		}
 	}
@@ -105,7 +105,7 @@ func (a *app) warnOfVariables(cmd *cobra.Command, environment []string) {
 		flag := cmd.Flags().Lookup(strings.ToLower(strings.ReplaceAll(suffix, "_", "-")))
 		switch similar := similarVariable(suffix, known); {
 		case slices.Contains(known, name):
-			if flag == nil && cmd.Name() == "run" {
+			if flag == nil && cmd.Name() == "run" && cmd.Annotations[service] != "" {
 				a.noEffect(name, "run does not have this setting: use the commands relay and worker")
 			}
 		case flag != nil && flag.Annotations[variables] == nil && flag.Name != "version":

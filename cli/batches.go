@@ -90,7 +90,8 @@ func (a *app) cancelBatchCommand() *cobra.Command {
 This cannot be undone. Running deliveries continue, unless you add --running.
 
 To let the event follow, cancel only deliveries instead, with "bridge cancel".`,
-		Example: "  bridge batches cancel 7 --reason 'the import had the wrong file'",
+		Example:     "  bridge batches cancel 7 --reason 'the import had the wrong file'",
+		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usagef("name one batch by its id, as `bridge batches` lists it")

@@ -40,6 +40,7 @@ row with that id has not been fired yet, the command names the row and exits wit
   bridge cancel --dedupe-key order-7
   bridge cancel --all --receiver crm.notify --reason 'the CRM was imported by hand'
   bridge cancel --status failed --receiver search.index`,
+		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			status := cmp.Or(filter.Status, waybill.Pending)
 			if status.Settled() && status != waybill.Failed {

@@ -41,12 +41,15 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/otlp"
-	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/base/buildinfo"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Command is an additional command of the application.
+//
+// Your names always win, so a later release of Waybill can't take them over. If a built-in command has the same name,
+// it remains available as "PROGRAM waybill NAME". If one of your flags has the name of a global flag, your command
+// reads that global setting only from its environment variable.
 type Command struct {
 	Name  string
 	Help  string
@@ -71,6 +74,7 @@ type app struct {
 	root     *cobra.Command
 	registry *waybill.Registry
 	queues   Queues
+	moved    map[string]string // the paths of the built-in commands whose names the application uses
 	globalFlags
 	args    []string
 	started bool // a command has begun, so later errors are not usage errors
@@ -127,6 +131,8 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
   bridge fire order.placed --payload '{"id": 1}'
   bridge run`,
 	}}
+	a.root.SetHelpCommandGroupID(otherCommands)
+	a.root.SetCompletionCommandGroupID(otherCommands)
 	var ownCommands []*cobra.Command
 	for _, c := range own {
 		ownCommands = append(ownCommands, a.ownCommand(c))
@@ -134,8 +140,7 @@ func newApp(name string, reg *waybill.Registry, own ...Command) *app {
 	for _, g := range a.commands(ownCommands) {
 		a.addGroup(g)
 	}
-	a.root.SetHelpCommandGroupID(otherCommands)
-	a.root.SetCompletionCommandGroupID(otherCommands)
+	a.makeWayFor(ownCommands)
 	a.finish()
 	return a
 }
@@ -172,14 +177,14 @@ func (a *app) finish() {
 	a.root.Version = buildinfo.Read().Version
 	a.root.SilenceErrors, a.root.SilenceUsage = true, true
 	a.root.PersistentPreRunE = a.begin
-	renameExamples(a.root)
+	a.renameExamples(a.root)
 	setUsage(a.root)
 }
 
-func renameExamples(cmd *cobra.Command) {
-	cmd.Example = strings.ReplaceAll(cmd.Example, "bridge", cmd.Root().Name())
+func (a *app) renameExamples(cmd *cobra.Command) {
+	cmd.Example = a.namedExample(cmd.Example)
 	for _, sub := range cmd.Commands() {
-		renameExamples(sub)
+		a.renameExamples(sub)
 	}
 }
 
@@ -206,17 +211,6 @@ func (a *app) begin(cmd *cobra.Command, _ []string) error {
 	a.warnOfVariables(cmd, os.Environ())
 	a.onExit(otlp.Start(a.root.Name(), a.log))
 	return nil
-}
-
-func (a *app) ownCommand(own Command) *cobra.Command {
-	cmd := &cobra.Command{Use: own.Name, Short: own.Help, RunE: func(cmd *cobra.Command, args []string) error {
-		return a.withStore(cmd, func(st store.Store) error { return own.Run(cmd.Context(), st, args) })
-	}}
-	cmd.Annotations = map[string]string{ofApplication: "true"}
-	if own.Flags != nil {
-		cmd.Flags().AddGoFlagSet(own.Flags)
-	}
-	return cmd
 }
 
 // silent discards the log of the Redis client, because package asynq logs the same errors.
@@ -275,9 +269,6 @@ func (a *app) report(out io.Writer, text string) {
 		fmt.Fprintf(out, "%s: %s\n", a.root.Name(), printable(strings.TrimSpace(line)))
 	}
 }
-
-// named replaces "bridge" in commands by the name of the program.
-func (a *app) named(text string) string { return command.Rename(text, a.root.Name()) }
 
 // exitStatus ends a command with this status and without an error message.
 type exitStatus int

@@ -55,7 +55,8 @@ the buttons of the dashboard solve them. It always uses a temporary file.`,
   bridge demo --dashboard
   bridge demo --backend local --json
   bridge demo --store postgres://app:secret@localhost:5432/app --backend river:`,
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{globalsInHelp: logFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			config.Store, config.Backend = parse.Unquote(config.Store), parse.Unquote(config.Backend)
 			config.Backend = legacy.DemoBackend(a.log, config)
@@ -120,7 +121,7 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 	config.Done = func(summary demo.Summary) {
 		printed = printAs(cmd, legacy.DemoJSON(summary), func(out io.Writer) {
 			summary.Print(out)
-			fmt.Fprint(out, strings.ReplaceAll(nextSteps, "bridge", a.root.Name()))
+			fmt.Fprint(out, a.namedExample(nextSteps))
 		})
 		if watched {
 			fmt.Fprintln(cmd.ErrOrStderr(), "\nThe dashboard stays until you press Ctrl-C.")
@@ -152,7 +153,7 @@ func (a *app) demoShop(cmd *cobra.Command, config demo.Config, port uint16) erro
 	switch {
 	case config.Store != "" || config.Backend != demo.Asynq:
 		return usagef("--dashboard makes up data, so it has its own store and queue: omit --store and --backend, "+
-			"or see your own data with '%s ui'", a.root.Name())
+			"or see your own data with '%s'", a.named("bridge ui"))
 	case cmd.Flags().Changed("file") || wantsJSON(cmd):
 		return usagef("--dashboard has its own events and no summary: omit --file and --json")
 	}

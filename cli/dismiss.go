@@ -27,7 +27,8 @@ later. To deliver missed events, use "bridge replay". To dismiss failed deliveri
 		Example: `  bridge dismiss missed --receiver audit.log --reason 'these were test orders'
   bridge dismiss unordered --dry-run
   bridge dismiss unmatched --event-name page.viewed --always`,
-		ValidArgs: []string{"missed", "missed_pruned", "unordered", "unmatched"},
+		ValidArgs:   []string{"missed", "missed_pruned", "unordered", "unmatched"},
+		Annotations: map[string]string{notForTasks: "true"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || !slices.Contains(cmd.ValidArgs, args[0]) {
 				return usagef("name the kind of problem: %s", strings.Join(cmd.ValidArgs, ", "))

@@ -50,7 +50,8 @@ that event. Its payload says how many have succeeded, have failed and were cance
   bridge fire --file events.jsonl
   zcat events.jsonl.gz | bridge fire --file -
   bridge fire --file photos.jsonl --then album.uploaded`,
-		Args: cobra.ArbitraryArgs,
+		Args:        cobra.ArbitraryArgs,
+		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			f.event.Headers = a.mergeHeaders(f.headers)
 			switch hasPayload := cmd.Flags().Changed("payload"); {

@@ -19,8 +19,9 @@ func healthCommand() *cobra.Command {
 
 The exit status is 0 for a healthy process and 1 otherwise. Use the command as the health
 check of a container.`,
-		Example: "  bridge health --admin 127.0.0.1:9090 --ready",
-		Args:    cobra.NoArgs,
+		Example:     "  bridge health --admin 127.0.0.1:9090 --ready",
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{globalsInHelp: noFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if addr == "" {
 				return usagef("the address is missing: set --admin to that of the process")

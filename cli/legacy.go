@@ -129,6 +129,9 @@ func addOldMigrations(migrate *cobra.Command) {
 	down.Flags().Bool("force", false, "has no effect")
 	down.Flags().Bool("queue", false, "has no effect")
 	migrate.AddCommand(down)
+	for _, old := range migrate.Commands() {
+		old.Annotations = migrate.Annotations
+	}
 }
 
 func healthTimeout(cmd *cobra.Command) (time.Duration, error) {

@@ -35,7 +35,8 @@ overrides that for one key. --reset deletes only the values of the limit that yo
   bridge limit crm.sync --target acme --concurrency 8
   bridge limit crm.sync --concurrency none
   bridge limit crm.sync --reset`,
-		Args: cobra.MaximumNArgs(1),
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := receiverArgument(args, &request.Receiver); err != nil {
 				return err

@@ -12,13 +12,13 @@ func TestListPrintsPayloadsOnlyIfAsked(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		b.succeeds("fire", "order.placed", "--payload", "{\"card\":\n\"4111\u202e\u009b\"}")
+		b.succeeds("fire", "order.placed", "--payload", "{\"card\":\n\"visa\u202e\u009b\"}")
 		for _, args := range [][]string{{"list"}, {"list", "--json"}} {
-			if got := b.succeeds(args...).out; strings.Contains(got, "4111") {
+			if got := b.succeeds(args...).out; strings.Contains(got, "visa") {
 				t.Errorf("%v prints a payload:\n%s", args, got)
 			}
 			got := b.succeeds(append(args, "--show-payload")...).out
-			if !strings.Contains(got, `4111\u202e\u009b`) {
+			if !strings.Contains(got, `visa\u202e\u009b`) {
 				t.Errorf("%v --show-payload lacks the escaped payload:\n%s", args, got)
 			}
 		}

@@ -32,7 +32,8 @@ the kind of database in --store, and for PostgreSQL without it.`,
   bridge migrate --print >waybill.sql
   bridge migrate --print --store mysql: >waybill.sql
   bridge migrate --print --from 2 >upgrade.sql`,
-		Args: cobra.NoArgs,
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{globalsInHelp: storeFlags + queueFlags + logFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case printOnly && status:

@@ -60,7 +60,7 @@ ago than --keep. It never deletes what is owed.`,
   bridge relay --once --limit 10
   bridge relay --once --all-lanes --backend local:`,
 		Args:        cobra.NoArgs,
-		Annotations: map[string]string{service: "true"},
+		Annotations: map[string]string{service: "true", globalsInHelp: serviceFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			a.warnOfUnusedPrune(cmd, f.once)
 			if err := f.check(cmd); err != nil {

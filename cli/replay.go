@@ -29,6 +29,7 @@ Receivers that are declared in Go need the program that declares them.`,
 		Example: `  bridge replay --receiver audit.log --since 7d
   bridge replay --receiver audit.log --event-name order.placed --dry-run
   bridge replay --reopen 41 42`,
+		Annotations: map[string]string{globalsInHelp: writerFlags, notForTasks: "true"},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if kind, ids := cutKind(args); kind == ofEvent {
 				args = ids

@@ -43,6 +43,7 @@ worker that is only cut off from the database could still be running them.`,
   bridge retry 4711
   bridge retry --receiver crm.notify --since 06:33 --rate 20/s
   bridge retry --wait --receiver crm.notify`,
+		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := r.check(args); err != nil {
 				return err
@@ -76,6 +77,10 @@ worker that is only cut off from the database could still be running them.`,
 	flags.BoolVar(&r.Early, "early", false, "include scheduled deliveries, and make them due now")
 	flags.BoolVar(&r.Lost, "lost", false, "only runs of workers whose heartbeats have stopped")
 	r.addFlags(cmd, "deliveries")
+	groupFlags(cmd, "Select deliveries",
+		"receiver", "since", "error", "event", "target", "status", "correlation-id", "dedupe-key", "key", "queue")
+	groupFlags(cmd, "Include those that have not failed", "now", "early", "lost")
+	groupFlags(cmd, "Send with care", "dry-run", "rate", "limit", "wait", "timeout")
 	return cmd
 }
 

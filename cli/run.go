@@ -24,7 +24,7 @@ workers. With --backend local: no task queue is needed.`,
 		Example: `  bridge run
   bridge run --store sqlite:waybill.db --backend local: --receivers receivers.yaml`,
 		Args:        cobra.NoArgs,
-		Annotations: map[string]string{service: "true"},
+		Annotations: map[string]string{service: "true", globalsInHelp: serviceFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := p.check(); err != nil {
 				return err

@@ -64,8 +64,9 @@ no result. With --live it judges the relays as they run, and otherwise relays wi
   bridge size --outage 1h --arrivals 20/s --run 500ms --slots 20
   bridge size --backlog 28000 --slots 20 --run 1s --no-window --table --plot lease.svg
   bridge size --live --lane mail --check`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.size(cmd, &f) },
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{globalsInHelp: readerFlags + queueFlags},
+		RunE:        func(cmd *cobra.Command, _ []string) error { return a.size(cmd, &f) },
 	})
 	flags, load := cmd.Flags(), &f.Load
 	flags.IntVar(&load.Backlog, "backlog", 0, "`rows` in the largest backlog")
@@ -87,6 +88,11 @@ no result. With --live it judges the relays as they run, and otherwise relays wi
 	flags.BoolVar(&f.NoWindow, "no-window", false, "also calculate the queue lease without a window")
 	flags.BoolVar(&f.table, "table", false, "compare queue leases for --no-window")
 	flags.StringVar(&f.plot, "plot", "", "SVG `file` for a chart")
+	groupFlags(cmd, "The load", "arrivals", "backlog", "outage", "live", "lane")
+	groupFlags(cmd, "The time of a run", "run", "cv", "p50", "p99")
+	groupFlags(cmd, "The goal", "within", "confidence", "check")
+	groupFlags(cmd, "The workers", "slots", "processes", "receiver-count", "rate-limit", "rate")
+	groupFlags(cmd, "The queue lease without a window", "no-window", "lease", "stale-cost", "table", "plot")
 	return cmd
 }
 

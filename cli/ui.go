@@ -45,7 +45,7 @@ htpasswd -nB makes the hashes.`,
   bridge ui --listen :8080 --users users.txt
   bridge ui --user-header X-Forwarded-User     # behind a proxy on this machine`,
 		Args:        cobra.NoArgs,
-		Annotations: map[string]string{service: "true"},
+		Annotations: map[string]string{service: "true", globalsInHelp: serviceFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := a.declare(nil); err != nil {
 				return err

@@ -26,6 +26,7 @@ Deliveries that the relay has already created stay.
 Also remove the receiver or its Subscribe. Otherwise its relay subscribes again at its next start.`,
 		Example: `  bridge unsubscribe billing.invoice --dry-run
   bridge unsubscribe billing.invoice --reason 'the service is removed'`,
+		Annotations: map[string]string{notForTasks: "true"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if receiverArgument(args, &receiver) != nil || receiver == "" {
 				return usagef("name one receiver, as `bridge subscriptions` prints it")

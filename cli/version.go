@@ -18,8 +18,9 @@ func versionCommand() *cobra.Command {
 The version of Waybill's own commands is a release of CHANGELOG.md, followed by the commit
 if Go has recorded it. An application that has these commands shows its own version and
 commit, and Waybill's release in the line "waybill". In JSON, "release" is always Waybill's.`,
-		Example: "  bridge version\n  bridge version --json | jq -r .release",
-		Args:    cobra.NoArgs,
+		Example:     "  bridge version\n  bridge version --json | jq -r .release",
+		Args:        cobra.NoArgs,
+		Annotations: map[string]string{globalsInHelp: noFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			info := buildinfo.Read()
 			return printAs(cmd, info, func(out io.Writer) {

@@ -6,6 +6,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -41,6 +42,16 @@ var programName = regexp.MustCompile("(^|`|&& )bridge ")
 // Rename replaces "bridge" in the commands of a text by the name of a program.
 func Rename(text, program string) string {
 	return programName.ReplaceAllString(text, "${1}"+strings.ReplaceAll(escape.Shell(program), "$", "$$")+" ")
+}
+
+var commandName = regexp.MustCompile(programName.String() + `[\w-]+`)
+
+// Move replaces the names of commands in a text, for a program that has them at other paths. Call it before [Rename].
+func Move(text string, paths map[string]string) string {
+	return commandName.ReplaceAllStringFunc(text, func(found string) string {
+		before, name, _ := strings.Cut(found, "bridge ")
+		return before + "bridge " + cmp.Or(paths[name], name)
+	})
 }
 
 // All runs each command if the one before it has succeeded.

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Any release can add a command whose name an application already uses, so the application's command always wins.
+// The built-in one can't simply disappear, because the status may advise running it. It moves below a parent command,
+// as in "shop waybill batches", and advice and examples follow it there.
+
+func (a *app) ownCommand(own Command) *cobra.Command {
+	cmd := &cobra.Command{Use: own.Name, Short: own.Help, RunE: func(cmd *cobra.Command, args []string) error {
+		return a.withStore(cmd, func(st store.Store) error { return own.Run(cmd.Context(), st, args) })
+	}}
+	cmd.Annotations = map[string]string{ofApplication: "true", globalsInHelp: writerFlags}
+	if own.Flags != nil {
+		cmd.Flags().AddGoFlagSet(own.Flags)
+	}
+	// Cobra would add its own -h and its own help command, even though their names are taken.
+	if cmd.Flags().Lookup("h") != nil && cmd.Flags().Lookup("help") == nil {
+		cmd.Flags().Bool("help", false, "help for "+cmd.Name())
+	}
+	if cmd.Name() == "help" {
+		a.root.SetHelpCommand(cmd)
+	}
+	return cmd
+}
+
+// makeWayFor moves the built-in commands whose names the application uses.
+func (a *app) makeWayFor(own []*cobra.Command) {
+	isTaken := func(name string) bool {
+		return slices.ContainsFunc(own, func(cmd *cobra.Command) bool { return cmd.Name() == name })
+	}
+	parent := &cobra.Command{
+		Use:         "waybill",
+		Short:       "Run a built-in command whose name this application also uses",
+		GroupID:     otherCommands,
+		Annotations: map[string]string{globalsInHelp: noFlags},
+		Args:        cobra.NoArgs,
+		RunE:        func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	for isTaken(parent.Use) {
+		parent.Use += "-builtin"
+	}
+	a.moved = map[string]string{}
+	for _, cmd := range slices.Clone(a.root.Commands()) {
+		if slices.Contains(own, cmd) {
+			continue
+		}
+		cmd.Aliases = slices.DeleteFunc(cmd.Aliases, isTaken)
+		if isTaken(cmd.Name()) {
+			a.root.RemoveCommand(cmd)
+			cmd.GroupID = ""
+			parent.AddCommand(cmd)
+			a.moved[cmd.Name()] = parent.Name() + " " + cmd.Name()
+		}
+	}
+	if parent.HasSubCommands() {
+		a.root.AddCommand(parent)
+	}
+}
+
+// named rewrites the commands in a piece of advice, so that they work in this program.
+func (a *app) named(text string) string {
+	return command.Rename(command.Move(text, a.moved), a.root.Name())
+}
+
+var exampleCommand = regexp.MustCompile(`bridge [\w-]+`)
+
+// namedExample is named for a constant text, in which every "bridge" means the program.
+func (a *app) namedExample(text string) string {
+	text = exampleCommand.ReplaceAllStringFunc(text, func(line string) string { return command.Move(line, a.moved) })
+	return strings.ReplaceAll(text, "bridge", a.root.Name())
+}
