@@ -106,7 +106,7 @@ func TestStoppedLeasesAreFreed(t *testing.T) {
 		runtime.GC()
 		return len(slices.DeleteFunc(slices.Clone(leases), func(p weak.Pointer[waybill.Lease]) bool { return p.Value() == nil }))
 	}
-	for deadline := time.Now().Add(10 * time.Second); inUse() > 10 && time.Now().Before(deadline); {
+	for tries := 0; tries < 1000 && inUse() > 10; tries++ {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if n := inUse(); n > 10 {

@@ -105,7 +105,7 @@ func TestPruneNamesMinutesThatCanBeMonths(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.fire(3, waybill.Event{Name: "unheard", Payload: []byte("{}")})
 		time.Sleep(time.Hour)
-		if got := b.get("ada", "prune?keep=6min").body; strings.Contains(got, "180d") {
+		if got := b.get("ada", "prune?keep=6min").body; strings.Contains(got, " 180d") {
 			t.Errorf("6min has a warning: %s", got)
 		}
 		b.shows(b.get("ada", "prune?keep=6m"), 200, "3 events would be deleted; 6m means minutes: write 180d for months")

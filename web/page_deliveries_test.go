@@ -110,12 +110,12 @@ func TestListsHavePayloadsOnlyForUsersWithThePermission(t *testing.T) {
 		b.fire(1, order)
 		for range 2 { // users share pages
 			b.shows(b.get("paul", "deliveries"), 200, secretPayload)
-			b.lacks(b.get("oscar", "deliveries"), "4111", "hidden")
+			b.lacks(b.get("oscar", "deliveries"), "4111-", "hidden")
 		}
 		b.shows(b.get("oscar", "api/deliveries?payload=1"), 403, "may not see payloads")
-		b.lacks(b.get("paul", "api/deliveries"), "4111")
+		b.lacks(b.get("paul", "api/deliveries"), "4111-")
 		b.shows(b.get("paul", "api/deliveries?payload=1"), 200, `"payload_start":"{\"card\":\"4111-1111\"`)
-		b.shows(b.get("paul", "api/deliveries?payload=1&q=crm.notify"), 200, "4111")
+		b.shows(b.get("paul", "api/deliveries?payload=1&q=crm.notify"), 200, "4111-")
 
 		long, _ := json.Marshal(hostile + strings.Repeat("ä", 1000))
 		b.fire(1, waybill.Event{Name: "order.placed", Payload: []byte(strings.NewReplacer(`\u003c`, "<", `\u003e`, ">").Replace(string(long)))})

@@ -66,7 +66,7 @@ func TestErrorsOfIncomingRowsAreConcealed(t *testing.T) {
 		for _, path := range []string{"", "api/", "incoming", "api/incoming"} {
 			page := b.get("oscar", path)
 			b.shows(page, 200, "no bank for", "[hidden]")
-			if strings.Contains(page.body, "4111") || strings.Contains(page.body, "opensesame") {
+			if strings.Contains(page.body, "4111-") || strings.Contains(page.body, "opensesame") {
 				t.Errorf("/%s shows a part of the event:\n%s", path, page.text())
 			}
 		}

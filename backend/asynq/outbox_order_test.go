@@ -37,7 +37,7 @@ func TestOrderHoldsThroughRetries(t *testing.T) {
 				return nil
 			})
 			for i := range 5 {
-				for key := range runs {
+				for _, key := range []string{"a", "b", "c"} {
 					b.enqueue(hibiken.NewTask("sync", fmt.Append(nil, i)), asynq.Key(key))
 				}
 			}

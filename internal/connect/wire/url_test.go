@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -24,10 +25,13 @@ func checkError(t *testing.T, err error, want ...string) {
 			t.Errorf("error %q\nwant %q in it", err, part)
 		}
 	}
-	if strings.Contains(err.Error(), "secret") || strings.Contains(err.Error(), "1234") || strings.ContainsAny(err.Error(), "\n\t") {
+	if strings.Contains(err.Error(), "secret") || numericPassword.MatchString(err.Error()) || strings.ContainsAny(err.Error(), "\n\t") {
 		t.Errorf("the error has a password or more than one line: %q", err)
 	}
 }
+
+// numericPassword matches only the whole number, because a random port or folder can contain the same digits.
+var numericPassword = regexp.MustCompile(`\b1234\b`)
 
 func TestWrongStoreURLs(t *testing.T) {
 	t.Parallel()

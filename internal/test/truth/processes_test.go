@@ -2,6 +2,7 @@ package truth
 
 import (
 	"context"
+	"hash/crc32"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -52,7 +53,8 @@ func (s *scenario) startRoles(service *service, relays, works bool) {
 	alive, cutRuns := context.WithCancel(context.Background())
 	p := &process{relays: relays, works: works, store: s.open(s.declare(service)), cancel: cancel, cutRuns: cutRuns}
 	service.running = append(service.running, p)
-	st, queue := frugal{p.store, &service.pollsOften}, s.queue
+	id := s.hostName(service)
+	st, queue := frugal{p.store, &service.pollsOften, id}, s.queue
 	if queue == nil {
 		queue = local.New()
 	}
@@ -60,7 +62,6 @@ func (s *scenario) startRoles(service *service, relays, works bool) {
 		s.must(err)
 		s.processes.Go(func() { _ = role.Run(ctx) }) // a killed process can end with any error
 	}
-	id := s.hostName(service)
 	if works {
 		run(worker.New(worker.Config{
 			Store: st, Backend: queue, Lanes: []string{service.lane}, Slots: slots, ID: id, Logger: quiet,
@@ -137,6 +138,7 @@ func (service *service) isWhole() bool {
 type frugal struct {
 	store.Store
 	pollsOften *atomic.Bool
+	id         string // of the process
 }
 
 // Listen adds notifications while two releases declare different events. A relay sets an event of the other release
@@ -147,7 +149,8 @@ func (f frugal) Listen(ctx context.Context, lane string, notify func()) error {
 	defer notifier.Wait()
 	defer cancel()
 	notifier.Go(func() {
-		for clock.Sleep(ctx, tick+rand.N(tick)) {
+		random := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.id))), 0))
+		for clock.Sleep(ctx, tick+time.Duration(random.Int64N(int64(tick)))) {
 			if f.pollsOften.Load() {
 				notify()
 			}
