@@ -192,12 +192,12 @@ func (s *step) checkViews() error {
 	return err
 }
 
-// inspect passes the texts on as they are, because package schema has named their tables.
-func (s *step) inspect() (schema.State, error) {
-	return s.db.namespace.Inspect(func(text string) (found []string, err error) {
-		err = s.session.send(s.ctx, []request{{text: text, each: sqldb.Query(&found, scan.One, "").Each}})
-		return found, err
-	})
+func (s *step) inspect() (schema.State, error) { return s.db.namespace.Inspect(s.querySchema) }
+
+// querySchema passes a text on as it is, because package schema has named its tables.
+func (s *step) querySchema(text string) (found []string, err error) {
+	err = s.session.send(s.ctx, []request{{text: text, each: sqldb.Query(&found, scan.One, "").Each}})
+	return found, err
 }
 
 func (s *step) checkTables() error {
@@ -210,5 +210,6 @@ func (s *step) checkTables() error {
 	case state.Format == 0:
 		return errors.New("there are no tables: run `bridge migrate` or mysql.Migrate to create them, or correct the namespace")
 	}
+	s.db.format.Store(int64(state.Format))
 	return state.Err()
 }

@@ -19,10 +19,12 @@ func init() { sqldb.RecognizeMySQL(answerIn) }
 
 // The numbers of errors that this package asks for.
 const (
-	errNullValue   = 1048
-	errLockTimeout = 1205
-	errDeadlock    = 1213
-	errNoSavepoint = 1305
+	errNullValue    = 1048
+	errColumnExists = 1060
+	errIndexExists  = 1061
+	errLockTimeout  = 1205
+	errDeadlock     = 1213
+	errNoSavepoint  = 1305
 
 	errTooManyStatements = 1461
 )

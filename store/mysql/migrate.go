@@ -34,6 +34,7 @@ func (s *Store) Migrate(ctx context.Context) (changed bool, err error) {
 }
 
 // Schema returns the SQL that Migrate runs on an empty database. A semicolon at the end of a line ends each statement.
+// Run all of them on one connection.
 func Schema(opts ...Options) (string, error) {
 	options, err := optionsOf(opts)
 	if err != nil {
@@ -79,13 +80,17 @@ func (s *step) migrate() (changed bool, err error) {
 	if err != nil || state.Current() {
 		return false, err
 	}
-	for _, step := range s.db.namespace.Steps(state.Format) {
-		for _, text := range step.Statements() {
-			if err := s.changeSchema(text); err != nil {
-				return changed, err
-			}
-			changed = true
+	for _, text := range s.db.namespace.Statements(state.Format) {
+		err := s.changeSchema(text)
+		if sqldb.IsDenied(err) && state.Err() == nil { // a program that migrates at startup must still start
+			s.db.logger.WarnContext(s.ctx, "the tables keep their older format: run `bridge migrate` as a user who may alter them",
+				"namespace", string(s.db.namespace), "format", state.Format, "error", err)
+			return changed, nil
 		}
+		if err != nil {
+			return changed, err
+		}
+		changed = true
 	}
 	if state, err = s.inspect(); err != nil { // a server can replace an engine that it lacks
 		return changed, err
@@ -96,6 +101,7 @@ func (s *step) migrate() (changed bool, err error) {
 		}
 		changed = true
 	}
+	s.db.format.Store(int64(state.Format))
 	state.LogMigrated(s.db.logger.With("namespace", string(s.db.namespace)))
 	return changed, nil
 }
@@ -105,6 +111,9 @@ func (s *step) changeSchema(text string) error {
 	for {
 		s.queueTexts(`SET lock_wait_timeout = 1`, text)
 		err := s.flush()
+		if number := numberOf(err); number == errColumnExists || number == errIndexExists {
+			return nil // an interrupted or concurrent migration has added it
+		}
 		if !sqldb.IsLocked(s.db, err) {
 			return err
 		}

@@ -29,7 +29,8 @@ func tryOpen(t *testing.T, url string) error {
 
 func TestMigrateContinuesAfterACrash(t *testing.T) {
 	t.Parallel()
-	statements := schema.MySQL("waybill").Steps(0)[0].Statements()
+	statements := schema.MySQL("waybill").Statements(0)
+	statements = statements[:len(statements)-len(schema.MySQL("waybill").Statements(2))] // only those of the first step
 	for _, done := range []int{0, 1, len(statements) / 2, len(statements) - 1} {
 		bubble.Run(t, fmt.Sprint("after ", done, " statements"), func(t *testing.T) {
 			url := services.MySQL(t)

@@ -51,11 +51,6 @@ func (d *database) Dialect() *sqldb.Dialect { return sqldb.MySQL }
 
 func (d *database) Name(table string) string { return string(d.namespace) + "_" + table }
 
-// Has and Knows are always true, because MySQL has only one format.
-func (d *database) Has(context.Context, string) (bool, error) { return true, nil }
-
-func (d *database) Knows(string) bool { return true }
-
 func (d *database) Searching() sqldb.Tables { return d.searching() }
 
 func (d *database) PlannedForArgs() sqldb.Tables { return d }

@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-// Steps 3 and 6 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer. Their
+// Steps 3, 6 and 8 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer. Their
 // SQL is released and cannot change. So from its second try on, Migrate takes their locks first, with longer waits.
 //
 // A longer wait must not make PostgreSQL end the application's transaction for a deadlock. A session looks for one only
@@ -69,17 +69,25 @@ func lockBusyTables(namespace schema.Postgres, format int, t tries) string {
 		firing    = "event IN EXCLUSIVE,"
 		inserting = "incoming IN ACCESS EXCLUSIVE,"
 		rest      = "delivery IN ACCESS EXCLUSIVE,event IN ACCESS EXCLUSIVE"
+		settling  = "delivery IN ACCESS EXCLUSIVE,history IN ACCESS EXCLUSIVE"
+		batching  = "batch IN ACCESS EXCLUSIVE,batch_member IN ACCESS EXCLUSIVE"
 	)
 	var locks string
 	switch {
-	case t.try == 1 || (format != schema.Serializable && format != columnsFormat):
+	case t.try == 1:
 		return ""
 	case format == schema.Serializable:
 		locks = firing + rest
-	case t.try%2 == 0: // a transaction can fire and insert an incoming row in either order
+	case format == columnsFormat && t.try%2 == 0: // a transaction can fire and insert an incoming row in either order
 		locks = inserting + firing + rest
-	default:
+	case format == columnsFormat:
 		locks = firing + inserting + rest
+	case format == nestedFormat && t.try%2 == 0: // it can also fire and use a batch in either order
+		locks = settling + "," + batching
+	case format == nestedFormat:
+		locks = batching + "," + settling
+	default:
+		return ""
 	}
 	return fmt.Sprintf(lockBusyTablesSQL, namespace, locks, t.holders)
 }

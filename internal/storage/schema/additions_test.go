@@ -61,7 +61,7 @@ func TestPrefixesInMigrationsOnlyBeginNames(t *testing.T) {
 // additionsOf would miss a second column in one statement, or one on a later line.
 func TestEachAddedColumnIsRecognised(t *testing.T) {
 	addsColumn := regexp.MustCompile(`(?i)\bADD COLUMN\b`)
-	for _, folder := range []string{"postgres", "sqlite"} {
+	for _, folder := range []string{"mysql", "postgres", "sqlite"} {
 		for line := range strings.Lines(Script(steps(folder, 0, unchanged))) {
 			statement, _, _ := strings.Cut(strings.TrimSpace(line), "--")
 			if n := len(addsColumn.FindAllString(statement, -1)); n > 1 || n == 1 && !addedColumn.MatchString(statement) {

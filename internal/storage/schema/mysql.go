@@ -14,21 +14,27 @@ import (
 // MySQL is a valid namespace in MySQL and MariaDB.
 type MySQL string
 
-// Steps returns the steps after a format.
-func (m MySQL) Steps(from int) []Step { return steps("mysql", from, m.named) }
+// Steps returns the steps after a format, as scripts that are safe to repeat. Each one must run in a single session.
+func (m MySQL) Steps(from int) []Step {
+	return steps("mysql", from, func(text string) string { return addIfMissing(m.named(text)) })
+}
 
 func (m MySQL) named(text string) string { return strings.ReplaceAll(text, "waybill_", string(m)+"_") }
 
-// Statements splits a step for MySQL, where a semicolon at the end of a line ends each statement.
-func (s Step) Statements() []string {
-	return strings.Split(strings.TrimSuffix(s.SQL, ";\n"), ";\n")
+// Statements returns the statements of the steps after a format. Unlike in Steps, one that adds a column or an index
+// fails if that already exists.
+func (m MySQL) Statements(from int) (all []string) {
+	for _, step := range steps("mysql", from, m.named) {
+		all = append(all, strings.Split(strings.TrimSuffix(step.SQL, ";\n"), ";\n")...)
+	}
+	return all
 }
 
 var createdTable = regexp.MustCompile(`(?m)^CREATE TABLE IF NOT EXISTS (\w+)`)
 
 // Tables returns the names of all tables of the newest format.
 func (m MySQL) Tables() (names []string) {
-	for _, found := range createdTable.FindAllStringSubmatch(Script(m.Steps(0)), -1) {
+	for _, found := range createdTable.FindAllStringSubmatch(Script(steps("mysql", 0, m.named)), -1) {
 		names = append(names, found[1])
 	}
 	return names
@@ -37,7 +43,7 @@ func (m MySQL) Tables() (names []string) {
 // Inspect returns an error if no migration can make the tables usable. The query needs fresh statistics, because MySQL
 // otherwise reports the counters of yesterday: see information_schema_stats_expiry.
 func (m MySQL) Inspect(query Query) (State, error) {
-	state := State{Newest: newest("mysql")}
+	state := State{Newest: MySQLNewest()}
 	versions, err := query(m.named(`SELECT version FROM waybill_version`))
 	if sqldb.KindOf(err) == sqldb.NoTable || (err == nil && len(versions) == 0) {
 		return state, m.checkNames(query) // a step writes its version last, so a crash can have left other tables
@@ -49,6 +55,9 @@ func (m MySQL) Inspect(query Query) (State, error) {
 		return state, cmp.Or(m.checkNames(query), err)
 	}
 	if err := m.checkTables(query); err != nil {
+		return state, err
+	}
+	if err := m.checkColumns(&state, query); err != nil {
 		return state, err
 	}
 	state.Repairs, err = m.sequenceRepairs(query)

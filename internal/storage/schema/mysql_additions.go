@@ -1,0 +1,75 @@
+package schema
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// MySQL commits each ALTER TABLE by itself, so a step can be half done. And unlike MariaDB, it doesn't have
+// ADD COLUMN IF NOT EXISTS. The migration files have plain statements, and there are two ways to repeat them: Migrate
+// ignores the error for something that already exists, and scripts for other tools check before each statement.
+
+var mysqlAdd = regexp.MustCompile(`(?m)^(ALTER TABLE (\w+) ADD (COLUMN|INDEX) (\w+) .*);$`)
+
+const mysqlAddIfMissingSQL = `SET @ddl = IF(EXISTS (SELECT 1 FROM information_schema.%s
+     WHERE table_schema = DATABASE() AND table_name = '%s' AND %s_name = '%s'), 'DO 0',
+    '%s');
+PREPARE ddl FROM @ddl;
+EXECUTE ddl;
+DEALLOCATE PREPARE ddl;`
+
+// addIfMissing makes a step skip the columns and indexes that exist.
+func addIfMissing(text string) string {
+	return mysqlAdd.ReplaceAllStringFunc(text, func(line string) string {
+		found := mysqlAdd.FindStringSubmatch(line)
+		statement, table, kind, name := found[1], found[2], strings.ToLower(found[3]), found[4]
+		view := map[string]string{"column": "columns", "index": "statistics"}[kind]
+		return fmt.Sprintf(mysqlAddIfMissingSQL, view, table, kind, name, strings.ReplaceAll(statement, "'", "''"))
+	})
+}
+
+var mysqlAdditions = sync.OnceValue(func() []addition { return additionsOf(steps("mysql", Oldest, unchanged)) })
+
+// MySQLNewest returns the last format of this release.
+func MySQLNewest() int { return newest("mysql") }
+
+// MySQLFormatWith returns the first format with a table, or with a column such as "batch.parent_id".
+func MySQLFormatWith(name string) int {
+	for _, added := range mysqlAdditions() {
+		if strings.TrimPrefix(added.name, "waybill_") == name {
+			return added.format
+		}
+	}
+	return Oldest
+}
+
+// FormatAfter returns the format of tables that were last seen with the format known. It costs one cheap query unless
+// they have been migrated since.
+func (m MySQL) FormatAfter(known int, query Query) (int, error) {
+	versions, err := query(m.named(`SELECT version FROM waybill_version`))
+	state := State{Newest: MySQLNewest()}
+	if err != nil || state.chooseFormat(versions, strconv.Itoa) != nil || state.Format <= known {
+		return known, err
+	}
+	if err := m.checkColumns(&state, query); err != nil {
+		return known, err
+	}
+	return state.Format, nil
+}
+
+// checkColumns lowers the format if a table lacks an added column, for example after that table alone was restored.
+// The server hides the tables for which the user has no grant, so those count as complete.
+func (m MySQL) checkColumns(state *State, query Query) error {
+	found, err := query(m.named(`SELECT CONCAT(table_name, '.', column_name) FROM information_schema.columns
+		WHERE table_schema = DATABASE() AND table_name IN (` + extendedTables(mysqlAdditions()) + `)`))
+	isHidden := func(added addition) bool {
+		table, _, _ := strings.Cut(m.named(added.name), ".")
+		return !slices.ContainsFunc(found, func(column string) bool { return strings.HasPrefix(column, table+".") })
+	}
+	state.lowerFormat(slices.DeleteFunc(slices.Clone(mysqlAdditions()), isHidden), m.named, found)
+	return err
+}
