@@ -21,9 +21,20 @@ const maxQueuedSize = 4 << 20
 // ReadQueued reads the tasks of claimed rows with one statement, by delivery id. It returns none if their payloads are
 // too large for one answer. It only saves round trips, so it also returns none without a server, and if db is nil.
 func ReadQueued(ctx context.Context, db sqldb.Tables, ids []int64) (map[int64]Queued, error) {
-	if sql := feature.SQL(db); sql == nil || sql.queued == "" {
+	if feature.SQL(db) == nil {
 		return nil, nil
 	}
+	return feature.SQL(db).queued(ctx, db, ids)
+}
+
+type queuedReader func(ctx context.Context, db sqldb.Tables, ids []int64) (map[int64]Queued, error)
+
+func noneQueued(context.Context, sqldb.Tables, []int64) (map[int64]Queued, error) { return nil, nil }
+
+// queuedSQL is a text with the parameters @ids and @max_bytes.
+type queuedSQL string
+
+func (text queuedSQL) read(ctx context.Context, db sqldb.Tables, ids []int64) (map[int64]Queued, error) {
 	type queuedRow struct {
 		id int64
 		Queued
@@ -37,7 +48,7 @@ func ReadQueued(ctx context.Context, db sqldb.Tables, ids []int64) (map[int64]Qu
 		return err
 	}
 	args := named.Args{"ids": ids, "max_bytes": int64(maxQueuedSize)}
-	found, err := sqldb.Find(ctx, db.Planned(), "read queued tasks", read, feature.SQL(db).queued, args)
+	found, err := sqldb.Find(ctx, db.Planned(), "read queued tasks", read, string(text), args)
 	tasks := make(map[int64]Queued, len(found))
 	for _, row := range found {
 		tasks[row.id] = row.Queued

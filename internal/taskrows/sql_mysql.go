@@ -9,7 +9,6 @@ import (
 
 func init() { feature.Add(sqldb.MySQL, &mysql) }
 
-// The store has its own FreeKey, because it must lock the row by its id.
 var mysql = statements{
 	find: `
 (SELECT id FROM waybill_event FORCE INDEX (by_dedupe_key)
@@ -43,13 +42,14 @@ WITH tasks AS (
 	lastDelivery: `SELECT 0`,
 	lastHistory:  `SELECT 0`,
 
-	queued: `
+	queued: queuedSQL(`
 SELECT d.id, attempts, event_id, uid, payload, headers
   FROM waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = event_id
  WHERE d.id IN (@ids) AND status = 'claimed' AND taken_at IS NULL
    AND (SELECT sum(COALESCE(LENGTH(payload), 0) + COALESCE(LENGTH(headers), 0))
           FROM waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = event_id
-         WHERE d.id IN (@ids)) <= @max_bytes`,
+         WHERE d.id IN (@ids)) <= @max_bytes`).read,
+	mayReadHistory: alwaysAllowed,
 
 	prunedEvents: `
 SELECT name, uid, headers FROM waybill_event AS e FORCE INDEX (PRIMARY)

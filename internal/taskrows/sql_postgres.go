@@ -7,7 +7,10 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
-func init() { feature.Add(sqldb.Postgres, &postgres) }
+func init() {
+	feature.Add(sqldb.Postgres, &postgres)
+	uniqueKeys.Add(sqldb.Postgres, &postgresKeys)
+}
 
 var postgres = statements{
 	find: `
@@ -21,12 +24,6 @@ SELECT event_id FROM waybill.delivery WHERE unique_key_1 = @unique_key::text`,
 	rewrite: PostgresLockOwed(`ARRAY[@id::bigint]`, Scheduled) + `
 UPDATE waybill.event SET payload = @payload::text::json, headers = @headers::text::json
  WHERE id = (SELECT event_id FROM locked) RETURNING id`,
-
-	secondKey: `
-SELECT id, headers FROM waybill.event
- WHERE id = (SELECT event_id FROM waybill.delivery WHERE unique_key_2 = @key::text)`,
-	freeKey: `
-UPDATE waybill.delivery SET unique_key_2 = NULL WHERE unique_key_2 = @key::text AND event_id = @event::bigint`,
 
 	// Each part of the union matches one partial index.
 	types: `
@@ -51,9 +48,8 @@ WITH tasks AS (
 	lastDelivery: `SELECT COALESCE(max(id), 0) FROM waybill.delivery`,
 	lastHistory:  `SELECT COALESCE(max(id), 0) FROM waybill.history`,
 
-	queued:         postgresQueued,
-	mayReadHistory: `SELECT has_table_privilege(/*name*/'waybill.history', 'SELECT')`,
-	mayFreeKey:     `SELECT has_column_privilege(/*name*/'waybill.delivery', 'unique_key_2', 'UPDATE')`,
+	queued:         queuedSQL(postgresQueued).read,
+	mayReadHistory: allowedIf(`SELECT has_table_privilege(/*name*/'waybill.history', 'SELECT')`),
 
 	prunedEvents: `
 SELECT name, uid::text, headers FROM waybill.event
@@ -72,6 +68,15 @@ SELECT queue, event_uid, task_id FROM waybill.pruned_task WHERE queue = ANY(@que
  ORDER BY queue, event_uid LIMIT @limit::integer`,
 	forgetPruned: `
 DELETE FROM waybill.pruned_task WHERE queue = @queue::text AND event_uid = @event::text AND task_id = @id::bytea`,
+}
+
+var postgresKeys = keyStatements{
+	secondKey: `
+SELECT id, headers FROM waybill.event
+ WHERE id = (SELECT event_id FROM waybill.delivery WHERE unique_key_2 = @key::text)`,
+	freeKey: `
+UPDATE waybill.delivery SET unique_key_2 = NULL WHERE unique_key_2 = @key::text AND event_id = @event::bigint`,
+	mayFreeKey: allowedIf(`SELECT has_column_privilege(/*name*/'waybill.delivery', 'unique_key_2', 'UPDATE')`),
 }
 
 func postgresEntries(state State, end string) string {

@@ -7,7 +7,10 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
-func init() { feature.Add(sqldb.SQLite, &sqlite) }
+func init() {
+	feature.Add(sqldb.SQLite, &sqlite)
+	uniqueKeys.Add(sqldb.SQLite, &sqliteKeys)
+}
 
 var sqlite = statements{
 	find: `
@@ -23,11 +26,6 @@ SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 W
 UPDATE waybill_event SET payload = @payload, headers = @headers
  WHERE id = (SELECT event_id FROM waybill_delivery WHERE id = @id AND ` + SQLiteInState(Scheduled) + `)
 RETURNING id`,
-
-	secondKey: `
-SELECT id, headers FROM waybill_event WHERE id = (SELECT event_id FROM waybill_delivery WHERE unique_key_2 = @key)`,
-	// The plus sign leaves the planner only the index of the key.
-	freeKey: `UPDATE waybill_delivery SET unique_key_2 = NULL WHERE unique_key_2 = @key AND +event_id = @event`,
 
 	types: `
 WITH tasks AS (
@@ -51,6 +49,9 @@ WITH tasks AS (
 	lastDelivery: `SELECT COALESCE(max(id), 0) FROM waybill_delivery`,
 	lastHistory:  `SELECT COALESCE(max(id), 0) FROM waybill_history`,
 
+	queued:         noneQueued,
+	mayReadHistory: alwaysAllowed,
+
 	prunedEvents: `
 SELECT name, uid, headers FROM waybill_event NOT INDEXED
  WHERE id IN (SELECT value FROM json_each(@events)) AND instr(name, @prefix) = 1
@@ -68,6 +69,14 @@ DELETE FROM waybill_pruned_task WHERE (queue, event_uid) IN (
 SELECT queue, event_uid, task_id FROM waybill_pruned_task
  WHERE queue IN (SELECT value FROM json_each(@queues)) LIMIT @limit`,
 	forgetPruned: `DELETE FROM waybill_pruned_task WHERE queue = @queue AND event_uid = @event AND task_id = @id`,
+}
+
+var sqliteKeys = keyStatements{
+	secondKey: `
+SELECT id, headers FROM waybill_event WHERE id = (SELECT event_id FROM waybill_delivery WHERE unique_key_2 = @key)`,
+	// The plus sign leaves the planner only the index of the key.
+	freeKey:    `UPDATE waybill_delivery SET unique_key_2 = NULL WHERE unique_key_2 = @key AND +event_id = @event`,
+	mayFreeKey: alwaysAllowed,
 }
 
 func sqliteEntries(state State, end string) string {

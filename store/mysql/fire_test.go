@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -334,7 +335,7 @@ func TestAReceiverKeepsTheSettingsOfTheDSN(t *testing.T) {
 	inShop(t, "mysql", func(s *shop) {
 		// A failure event shortens the waits of the same connection.
 		s.must(s.store.Transaction(s.ctx, "", func(ctx context.Context, _ any, in store.Store) error {
-			return port.Of(in).Tables().LimitLockWaits(ctx, "250ms")
+			return port.Of(in).Tables().LimitLockWaits(ctx, sqldb.WaitUpTo(250*time.Millisecond))
 		}))
 		s.must(s.store.Transaction(s.ctx, "*sql.Tx", func(_ context.Context, handle any, _ store.Store) error {
 			tx := handle.(*sql.Tx)

@@ -21,7 +21,7 @@ import (
 
 // These are the store.Key.Place of the rows that are neither a dedupe key nor a unique key.
 const (
-	namedLock       = -3 // see sqldb.Statement.Locks
+	namedLock       = -3 // see sqldb.NamedLock
 	turnsOfReceiver = -2
 	orderedKey      = -1
 )

@@ -1,7 +1,6 @@
 package mysql
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -14,54 +13,57 @@ import (
 // This file lets the features with tables follow the rules of lock.go.
 
 // runAll is run for the statements of features.
-func (s *step) runAll(statements []sqldb.Statement) (err error) {
+func (s *step) runAll(statements []sqldb.Statement) error {
 	for _, statement := range statements {
-		switch {
-		case statement.Locks != nil:
-			err = s.lockNames(statement.Locks)
-		case statement.Rows != nil:
-			err = s.queueForRows(statement)
-		default:
+		if statement.Steps == nil {
 			s.queue(statement)
+			continue
 		}
-		if err != nil {
+		if statement.Each != nil {
+			statement.Reset()
+		}
+		if err := statement.Steps(s, statement.Each); err != nil {
 			return err
 		}
 	}
 	return s.flush()
 }
 
-// queueForRows finds and locks the rows of a statement with a sqldb.Selection.
-func (s *step) queueForRows(statement sqldb.Statement) error {
-	of := selection{table{statement.Rows.Table, statement.Rows.Unindexed}, `id`, statement.Rows.Condition, named.Args{}, s.db.lockSQL(statement.Rows.Lock)}
-	for _, args := range statement.Args {
-		maps.Copy(of.args, args.(named.Args))
+// LockRows implements sqldb.Locker.
+func (s *step) LockRows(rows sqldb.Selection, args []any) (chunks []sqldb.LockedRows, err error) {
+	of := selection{table{rows.Table, rows.Unindexed}, `id`, rows.Condition, named.Args{}, s.db.lockSQL(rows.Lock)}
+	for _, some := range args {
+		maps.Copy(of.args, some.(named.Args))
 	}
-	ids, err := searchIDs(s, statement.Rows.Find, of.args)
+	ids, err := searchIDs(s, rows.Find, of.args)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	delete(of.args, "ids") // the lock has its own
 	locked, err := lockExisting(s, scan.One[int64], of, ids)
-	if err != nil {
-		return err
-	}
-	if statement.Each != nil {
-		statement.Reset()
-	}
 	for some := range slices.Chunk(locked, maxIDs) {
-		args := []any{of.args, named.Args{"locked": some}}
-		if statement.Each != nil {
-			text := `SELECT ` + cmp.Or(statement.Rows.Columns, `id`) + ` FROM ` + of.name + ` FORCE INDEX (PRIMARY)
- WHERE id IN (@locked) AND ` + of.unindexed + ` ORDER BY id` + limitSQL(maxIDs) + s.currentRead(of)
-			s.queue(sqldb.Statement{Text: text, Args: args, Reset: func() {}, Each: statement.Each})
-		}
-		if statement.Text != "" {
-			s.change(statement.Text, args...)
-		}
+		chunks = append(chunks, lockedChunk{s, of, []any{of.args, named.Args{"locked": some}}})
 	}
-	return nil
+	return chunks, err
 }
+
+// lockedChunk implements sqldb.LockedRows.
+type lockedChunk struct {
+	step *step
+	of   selection
+	args []any
+}
+
+func (c lockedChunk) Read(columns string, each func(scan.Row) error) {
+	text := `SELECT ` + columns + ` FROM ` + c.of.name + ` FORCE INDEX (PRIMARY)
+ WHERE id IN (@locked) AND ` + c.of.unindexed + ` ORDER BY id` + limitSQL(maxIDs)
+	if c.step.db.hasSnapshot() { // the rows can be newer than the snapshot
+		text += c.of.lock
+	}
+	c.step.queue(sqldb.Statement{Text: text, Args: c.args, Reset: func() {}, Each: each})
+}
+
+func (c lockedChunk) Change(text string) { c.step.change(text, c.args...) }
 
 func (d *database) lockSQL(lock sqldb.RowLock) string {
 	switch {
@@ -75,15 +77,8 @@ func (d *database) lockSQL(lock sqldb.RowLock) string {
 	return ` FOR SHARE`
 }
 
-// currentRead ends a read of locked rows, which can be newer than a snapshot.
-func (s *step) currentRead(of selection) string {
-	if s.db.hasSnapshot() {
-		return of.lock
-	}
-	return ``
-}
-
-func (s *step) lockNames(names []string) error {
+// LockNames implements sqldb.Locker.
+func (s *step) LockNames(names []string) error {
 	keys := column(names, func(name string) store.Key { return store.Key{Place: namedLock, Text: name} })
 	return s.lockKeyRowsWith(keys, s.lockAtOnce, nil)
 }

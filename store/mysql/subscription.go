@@ -24,7 +24,7 @@ func (d *database) PlanBatch(ctx context.Context, r *replay.Replay, batch *subsc
 		if write, err := batch.Read(ctx, tables, d.timeout); err != nil || !write {
 			return err
 		}
-		if err := in.LimitLockWaits(ctx, "5ms"); err != nil {
+		if err := in.LimitLockWaits(ctx, sqldb.NoWait); err != nil {
 			return err
 		}
 		return batch.Write(ctx, tables)

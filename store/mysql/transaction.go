@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -47,8 +48,8 @@ type txState struct {
 
 	// These are only for a transaction that the store has begun.
 	conn          *sql.Conn
-	unproven      bool          // savepoint begunSavepoint has yet to be released
-	lockWait      time.Duration // see LimitLockWaits
+	unproven      bool // savepoint begunSavepoint has yet to be released
+	limitsWaits   bool // see LimitLockWaits
 	waitsForNoKey bool
 	mayHoldLocks  bool
 	notified      []string
@@ -255,27 +256,27 @@ func explainTx(err error) error {
 	return err
 }
 
-// LimitLockWaits waits for a second at most, because MySQL has no shorter limit. With the short limits by which a relay
-// keeps out of deadlocks, it doesn't wait for keys at all, because InnoDB finds a deadlock at once. The setting belongs
-// to the connection, so the end of the transaction restores it.
-func (d *database) LimitLockWaits(ctx context.Context, limit string) error {
-	length, err := time.ParseDuration(limit)
+// LimitLockWaits sets MySQL's shortest limit, which is a second. With sqldb.NoWait it doesn't wait for keys at all,
+// because InnoDB finds a deadlock as soon as a wait begins. The setting belongs to the connection, so the end of the
+// transaction restores it.
+func (d *database) LimitLockWaits(ctx context.Context, wait sqldb.LockWait) (err error) {
 	switch {
-	case err != nil || d.bound == nil || d.bound.conn == nil:
-		return err
-	case length == 0:
+	case d.bound == nil || d.bound.conn == nil:
+		return nil
+	case wait == sqldb.UsualWait:
 		d.restoreLockWaits(ctx)
-	case d.bound.lockWait == 0:
+	case !d.bound.limitsWaits:
+		d.bound.limitsWaits = true
 		err = d.control(ctx, `SET @waybill_lock_wait = @@innodb_lock_wait_timeout, innodb_lock_wait_timeout = 1`)
 	}
-	d.bound.lockWait, d.bound.waitsForNoKey = length, 0 < length && length < 100*time.Millisecond
+	d.bound.waitsForNoKey = wait == sqldb.NoWait
 	return err
 }
 
 // restoreLockWaits ignores its error, because then the connection is broken.
 func (d *database) restoreLockWaits(ctx context.Context) {
-	if d.bound.lockWait > 0 {
-		d.bound.lockWait = 0
+	if d.bound.limitsWaits {
+		d.bound.limitsWaits = false
 		_ = d.control(ctx, `SET innodb_lock_wait_timeout = @waybill_lock_wait`)
 	}
 }

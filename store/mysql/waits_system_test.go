@@ -50,11 +50,13 @@ func testRowWithALockedKey(t *testing.T) {
 
 // A schedule must join the queue of each lock, or it would never get a key that producers use all the time. A planner must
 // not, because it holds rows that a producer may cancel.
-func TestOnlyALongLimitWaitsForKeys(t *testing.T) {
+func TestOnlyNoWaitGivesUpAtALockedKey(t *testing.T) {
 	t.Parallel()
 	s := newShop(t)
 	s.fire(s.begin(), deduped("busy"))
-	for limit, want := range map[string]string{"5ms": "another transaction holds", "250ms": "Lock wait timeout"} {
+	for limit, want := range map[sqldb.LockWait]string{
+		sqldb.NoWait: "another transaction holds", sqldb.WaitUpTo(5 * time.Millisecond): "Lock wait timeout",
+	} {
 		for _, events := range [][]any{{deduped("busy")}, {deduped("a"), deduped("busy")}} {
 			err := s.store.Transaction(s.ctx, "", func(ctx context.Context, _ any, in store.Store) error {
 				s.must(port.Of(in).Tables().LimitLockWaits(ctx, limit))

@@ -84,11 +84,11 @@ func (o *operations) settings(ctx context.Context) statement {
 }
 
 // LimitLockWaits does not use send, because that restores the setting.
-func (o *operations) LimitLockWaits(ctx context.Context, limit string) error {
+func (o *operations) LimitLockWaits(ctx context.Context, wait sqldb.LockWait) error {
 	if o.tx.callers {
 		return nil
 	}
-	set := exec(`SELECT set_config('lock_timeout', $1::text, true)`, limit)
+	set := exec(`SELECT set_config('lock_timeout', $1::text, true)`, fmt.Sprint(wait.Limit().Milliseconds()))
 	err := o.within(ctx, func(ctx context.Context) error { return o.tx.session.send(ctx, []statement{set}) })
 	if err != nil {
 		return fmt.Errorf("set lock_timeout: %w", err)

@@ -37,7 +37,7 @@ func (d *database) PlannedForArgs() sqldb.Tables { return d }
 
 func (d *database) Planned() sqldb.Tables { return d }
 
-func (d *database) LimitLockWaits(context.Context, string) error { return nil }
+func (d *database) LimitLockWaits(context.Context, sqldb.LockWait) error { return nil }
 
 func (d *database) Memory() *sync.Map { return &d.remembered }
 

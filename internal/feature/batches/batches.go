@@ -91,8 +91,7 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members []int64) error {
 	ctx, db, err := tablesIn(ctx, st, tx)
 	if err == nil {
-		sql := feature.SQL(db)
-		_, err = addMembers(ctx, db, members, sqldb.Exec(sql.share, named.Args{"id": id}).Of(sql.shared))
+		_, err = addMembers(ctx, db, members, feature.SQL(db).share(named.Args{"id": id}))
 	}
 	return err
 }
@@ -101,8 +100,7 @@ func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members [
 func AddBeside(ctx context.Context, st store.Store, tx waybill.Tx, event int64, members []int64) error {
 	ctx, db, err := tablesIn(ctx, st, tx)
 	if err == nil {
-		sql := feature.SQL(db)
-		_, err = addMembers(ctx, db, members, sqldb.Exec(sql.shareOfEvent, named.Args{"event": event}).Of(sql.sharedOfEvent))
+		_, err = addMembers(ctx, db, members, feature.SQL(db).shareOfEvent(named.Args{"event": event}))
 	}
 	return err
 }
@@ -128,7 +126,7 @@ func addMembers(ctx context.Context, db sqldb.Tables, members []int64, batches s
 	}
 	members = slices.Compact(slices.Sorted(slices.Values(members))) // two calls with the same members must not deadlock
 	err = db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
-		if err := tx.Write(ctx, sqldb.Query(&ids, scan.One, batches.Text, batches.Args...).Of(batches.Rows)); err != nil {
+		if err := tx.Write(ctx, sqldb.Collect(&ids, scan.One, batches)); err != nil {
 			return err
 		}
 		if len(ids) == 0 {

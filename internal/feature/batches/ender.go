@@ -55,11 +55,11 @@ const (
 	endTimeout = 2 * time.Minute
 	// retryIn is the wait of a batch that could not be ended.
 	retryIn = 10 * time.Second
-	// Firing the following event locks its ordered keys. The relay waits only briefWait for such a lock, so that other
-	// batches are not delayed. That is too short to get a key that producers use all the time, so in each look one
-	// waiting batch may wait for longWait. Both are below PostgreSQL's default deadlock_timeout of 1 s, so the relay
-	// gives up before a deadlock ends a producer's transaction.
-	briefWait, longWait = "5ms", "400ms"
+	// A completion event can need a key that a producer holds. The relay usually doesn't wait for it, so that other
+	// batches are not delayed. But then it would never get a key that producers use all the time, so in each round one
+	// batch may wait for longWait. That is below PostgreSQL's default deadlock_timeout of 1 s, so the relay gives up
+	// before a deadlock ends a producer's transaction.
+	longWait = 400 * time.Millisecond
 	// usualWait is how long a batch waits for a locked key before the relay logs and stores the error.
 	usualWait = time.Minute
 )
@@ -146,24 +146,24 @@ func (e *Ender) Look(ctx context.Context) error {
 		}
 	}
 	for group := range slices.Chunk(together, endedAtOnce) {
-		if len(group) == 1 || e.end(ctx, group, briefWait) != nil {
+		if len(group) == 1 || e.end(ctx, group, sqldb.NoWait) != nil {
 			for _, b := range group {
-				e.endAlone(ctx, db, b, briefWait)
+				e.endAlone(ctx, db, b, sqldb.NoWait)
 			}
 		}
 	}
 	rand.Shuffle(len(alone), func(i, j int) { alone[i], alone[j] = alone[j], alone[i] })
-	lockWait := longWait
+	lockWait := sqldb.WaitUpTo(longWait)
 	for _, b := range alone {
 		e.endAlone(ctx, db, b, lockWait)
-		lockWait = briefWait
+		lockWait = sqldb.NoWait
 	}
 	return nil
 }
 
 // endAlone gives a batch its own transaction, so that a fault harms only that batch. It postpones a batch that fails,
 // except behind a lock. It logs a new error, and stores it for the status.
-func (e *Ender) endAlone(ctx context.Context, db sqldb.Tables, b Batch, lockWait string) {
+func (e *Ender) endAlone(ctx context.Context, db sqldb.Tables, b Batch, lockWait sqldb.LockWait) {
 	err := e.end(ctx, []Batch{b}, lockWait)
 	if err == nil || ctx.Err() != nil {
 		return
@@ -178,14 +178,13 @@ func (e *Ender) endAlone(ctx context.Context, db sqldb.Tables, b Batch, lockWait
 	}
 	if text := store.CleanText(err.Error()); text != b.Error {
 		args := named.Args{"id": b.ID, "state": jsonText(state{text})}
-		sql := feature.SQL(db)
-		err = errors.Join(err, db.Write(ctx, sqldb.Exec(sql.setState, args).Of(sql.withNewState)))
+		err = errors.Join(err, db.Write(ctx, feature.SQL(db).setState(args)))
 		e.log.Error("batch not ended, trying again", "batch_id", b.ID, "error", err)
 	}
 }
 
 // end ends batches in one transaction. It leaves those that are locked, and those with a member that keeps them open.
-func (e *Ender) end(ctx context.Context, due []Batch, lockWait string) error {
+func (e *Ender) end(ctx context.Context, due []Batch, lockWait sqldb.LockWait) error {
 	ctx, cancel := context.WithTimeout(ctx, endTimeout)
 	defer cancel()
 	var ended []Batch
@@ -240,7 +239,7 @@ func lock(ctx context.Context, db sqldb.Tables, due []Batch) (locked []Batch, ev
 }
 
 // fireFollowing fires the events of the batches that are not cancelled, and sets their FiredID.
-func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events map[int64][]byte, lockWait string) error {
+func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events map[int64][]byte, lockWait sqldb.LockWait) error {
 	var plans []any
 	var firing []*Batch
 	for i := range ended {
@@ -268,7 +267,7 @@ func fireFollowing(ctx context.Context, in store.Store, ended []Batch, events ma
 	for i, b := range firing {
 		b.FiredID = ids[i]
 	}
-	return db.LimitLockWaits(ctx, "0") // a commit that notifies waits for other such commits
+	return db.LimitLockWaits(ctx, sqldb.UsualWait) // a commit that notifies waits for other such commits
 }
 
 // finish stores the totals of batches, and deletes their members and following events.

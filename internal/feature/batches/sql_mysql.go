@@ -16,10 +16,10 @@ var mysql = statements{
 INSERT INTO waybill_batch (name, next_event, options, created_at, session_id)
 VALUES (@name, @next_event, @options, @now, @writer);
 SELECT 0 + LAST_INSERT_ID() LIMIT 1`, // ProxySQL would answer the plain form itself
-	shared: mysqlSelection(mysqlByID, mysqlAcceptsMembers, sqldb.ShareLock),
-	sharedOfEvent: mysqlSelection(`
+	share: mysqlSelection(mysqlByID, mysqlAcceptsMembers, sqldb.ShareLock).Read(`id`),
+	shareOfEvent: mysqlSelection(`
 SELECT DISTINCT batch_id FROM waybill_batch_member FORCE INDEX (by_event) WHERE event_id = @event AND @visible`,
-		mysqlAcceptsMembers, sqldb.ShareLock),
+		mysqlAcceptsMembers, sqldb.ShareLock).Read(`id`),
 	addMembers: addMembersMySQL,
 
 	anyOpen: `SELECT count(*) FROM (SELECT 1 FROM ` + mysqlByEnd + ` WHERE ended_at IS NULL LIMIT 1) AS one`,
@@ -59,16 +59,14 @@ UPDATE waybill_batch
 DELETE waybill_batch_member FROM waybill_batch_member FORCE INDEX (by_batch)
  WHERE batch_id = @id AND COALESCE(session_id, 0) >= 0`,
 
-	withNewState: mysqlSelection(mysqlByID, `ended_at IS NULL`, sqldb.SkipLocked),
-	setState:     mysqlUpdate + `state = @state` + mysqlLocked,
-	cancelled:    mysqlSelection(mysqlByID, `ended_at IS NULL`, sqldb.AwaitLocked),
-	cancel: mysqlUpdate + `cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL, session_id = @writer` +
-		mysqlLocked,
+	setState: mysqlSelection(mysqlByID, `ended_at IS NULL`, sqldb.SkipLocked).Change(
+		mysqlUpdate + `state = @state` + mysqlLocked),
+	cancel: mysqlSelection(mysqlByID, `ended_at IS NULL`, sqldb.AwaitLocked).Change(
+		mysqlUpdate + `cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL, session_id = @writer` + mysqlLocked),
 
 	membersAmong: `SELECT event_id FROM waybill_batch_member FORCE INDEX (by_event) WHERE event_id IN (@events)`,
-	pruned: mysqlSelection(`SELECT id FROM `+mysqlByEnd+` WHERE ended_at < @now - @keep ORDER BY ended_at LIMIT 5000`,
-		`true`, sqldb.SkipLocked),
-	deleteEnded: `DELETE waybill_batch FROM waybill_batch FORCE INDEX (PRIMARY)` + mysqlLocked,
+	deleteEnded: mysqlSelection(`SELECT id FROM `+mysqlByEnd+` WHERE ended_at < @now - @keep ORDER BY ended_at LIMIT 5000`,
+		`true`, sqldb.SkipLocked).Change(`DELETE waybill_batch FROM waybill_batch FORCE INDEX (PRIMARY)` + mysqlLocked),
 }
 
 const (
@@ -86,8 +84,8 @@ const (
 	mysqlHistory         = `waybill_history AS h FORCE INDEX (by_event)`
 )
 
-func mysqlSelection(find, condition string, lock sqldb.RowLock) *sqldb.Selection {
-	return &sqldb.Selection{Table: "waybill_batch", Unindexed: mysqlUnindexed, Find: find, Condition: condition, Lock: lock}
+func mysqlSelection(find, condition string, lock sqldb.RowLock) sqldb.Selection {
+	return sqldb.Selection{Table: "waybill_batch", Unindexed: mysqlUnindexed, Find: find, Condition: condition, Lock: lock}
 }
 
 func addMembersMySQL(id int64, events []int64) sqldb.Statement {

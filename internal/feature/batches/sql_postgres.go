@@ -11,12 +11,12 @@ var postgres = statements{
 	insert: `
 INSERT INTO waybill.batch (name, next_event, options, created_at)
 VALUES (@name::text, @next_event::text::json, @options::text::json, now()) RETURNING id`,
-	share: `
-SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` AND cancelled_at IS NULL FOR KEY SHARE`,
-	shareOfEvent: `
+	share: sqldb.Plain(`
+SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` AND cancelled_at IS NULL FOR KEY SHARE`),
+	shareOfEvent: sqldb.Plain(`
 SELECT id FROM waybill.batch
  WHERE id = ANY(ARRAY(SELECT batch_id FROM waybill.batch_member WHERE event_id = @event::bigint)) AND ` + postgresIsOpen + ` AND cancelled_at IS NULL
- ORDER BY id FOR KEY SHARE`,
+ ORDER BY id FOR KEY SHARE`),
 	addMembers: withMembers(`
 INSERT INTO waybill.batch_member (batch_id, event_id) SELECT @id::bigint, unnest(@events::bigint[]) ON CONFLICT DO NOTHING`),
 
@@ -69,21 +69,21 @@ UPDATE waybill.batch
        succeeded = @succeeded::bigint, failed = @failed::bigint, cancelled = @cancelled::bigint
  WHERE id = @id::bigint`,
 	deleteMembers: `DELETE FROM waybill.batch_member WHERE batch_id = @id::bigint`,
-	setState: `
+	setState: sqldb.Plain(`
 UPDATE waybill.batch SET state = @state::text::json
- WHERE id = (SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` FOR UPDATE SKIP LOCKED)`,
-	cancel: `
+ WHERE id = (SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` FOR UPDATE SKIP LOCKED)`),
+	cancel: sqldb.Plain(`
 UPDATE waybill.batch SET cancelled_at = COALESCE(cancelled_at, now()), next_event = NULL
- WHERE id = @id::bigint AND ` + postgresIsOpen + ` RETURNING id`,
+ WHERE id = @id::bigint AND ` + postgresIsOpen + ` RETURNING id`),
 
 	membersAmong: `SELECT event_id FROM waybill.batch_member WHERE event_id = ANY(@events::bigint[])`,
 	// A snapshot from before a cancel can add members even after the end.
-	deleteEnded: `
+	deleteEnded: sqldb.Plain(`
 WITH deleted AS (
     DELETE FROM waybill.batch WHERE id = ANY(ARRAY(
            SELECT id FROM waybill.batch WHERE ended_at < now() - @keep::bigint * interval '1 microsecond'
             ORDER BY ended_at LIMIT 5000 FOR UPDATE SKIP LOCKED)) RETURNING id)
-DELETE FROM waybill.batch_member WHERE batch_id = ANY(ARRAY(SELECT id FROM deleted))`,
+DELETE FROM waybill.batch_member WHERE batch_id = ANY(ARRAY(SELECT id FROM deleted))`),
 }
 
 // postgresIsOpen matches no index, so that a batch is found by its id and not among all open ones.

@@ -9,10 +9,10 @@ func init() { feature.Add(sqldb.SQLite, &sqlite) }
 var sqlite = statements{
 	insert: `
 INSERT INTO waybill_batch (name, next_event, options, created_at) VALUES (@name, @next_event, @options, @now) RETURNING id`,
-	share: `SELECT id FROM waybill_batch WHERE id = @id AND ended_at IS NULL AND cancelled_at IS NULL`,
-	shareOfEvent: `
+	share: sqldb.Plain(`SELECT id FROM waybill_batch WHERE id = @id AND ended_at IS NULL AND cancelled_at IS NULL`),
+	shareOfEvent: sqldb.Plain(`
 SELECT id FROM waybill_batch_member INDEXED BY waybill_batch_member_event CROSS JOIN waybill_batch ON id = batch_id
- WHERE event_id = @event AND +ended_at IS NULL AND cancelled_at IS NULL`,
+ WHERE event_id = @event AND +ended_at IS NULL AND cancelled_at IS NULL`),
 	addMembers: withMembers(`INSERT OR IGNORE INTO waybill_batch_member (batch_id, event_id) SELECT @id, value FROM json_each(@events)`),
 
 	anyOpen: `SELECT EXISTS (SELECT * FROM waybill_batch INDEXED BY waybill_batch_ended WHERE ended_at IS NULL)`,
@@ -54,17 +54,17 @@ UPDATE waybill_batch
        succeeded = @succeeded, failed = @failed, cancelled = @cancelled
  WHERE id = @id`,
 	deleteMembers: `DELETE FROM waybill_batch_member WHERE batch_id = @id`,
-	setState:      `UPDATE waybill_batch SET state = @state WHERE id = @id AND ended_at IS NULL`,
-	cancel: `
+	setState:      sqldb.Plain(`UPDATE waybill_batch SET state = @state WHERE id = @id AND ended_at IS NULL`),
+	cancel: sqldb.Plain(`
 UPDATE waybill_batch SET cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL
- WHERE id = @id AND ended_at IS NULL RETURNING id`,
+ WHERE id = @id AND ended_at IS NULL RETURNING id`),
 
 	membersAmong: `
 SELECT event_id FROM waybill_batch_member INDEXED BY waybill_batch_member_event
  WHERE event_id IN (SELECT value FROM json_each(@events))`,
-	deleteEnded: `
+	deleteEnded: sqldb.Plain(`
 DELETE FROM waybill_batch WHERE id IN (
-       SELECT id FROM waybill_batch INDEXED BY waybill_batch_ended WHERE ended_at < @now - @keep LIMIT 1000)`,
+       SELECT id FROM waybill_batch INDEXED BY waybill_batch_ended WHERE ended_at < @now - @keep LIMIT 1000)`),
 }
 
 const (

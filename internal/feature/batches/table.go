@@ -20,9 +20,9 @@ import (
 // statements are the texts for one database. @id is a batch.
 type statements struct {
 	// These return the ids of batches that accept members, and keep those from ending until the commit.
-	insert       string // @name, @next_event, @options
-	share        string `sql:"optional"` // @id
-	shareOfEvent string `sql:"optional"` // the batches of @event
+	insert       string          // @name, @next_event, @options
+	share        sqldb.Operation // @id
+	shareOfEvent sqldb.Operation // the batches of @event
 	addMembers   func(id int64, events []int64) sqldb.Statement
 
 	// anyOpen returns 1 if a batch is open, and otherwise 0. mayRead returns that for the role's right to run it.
@@ -41,16 +41,13 @@ type statements struct {
 	progress string // returns the columns of @id, and then its Progress
 	members  string // the first @limit of @id, @after an event
 
-	end           string // @id; sets @fired and the totals @members, @succeeded, @failed and @cancelled
-	deleteMembers string // @id
-	setState      string // @id, @state
-	cancel        string // @id
+	end           string          // @id; sets @fired and the totals @members, @succeeded, @failed and @cancelled
+	deleteMembers string          // @id
+	setState      sqldb.Operation // @id, @state
+	cancel        sqldb.Operation // @id
 
-	membersAmong string // those of @events that are members
-	deleteEnded  string // a limited number of the batches that ended more than @keep microseconds ago
-
-	// In MySQL, these select the rows of share, shareOfEvent, setState, cancel and deleteEnded.
-	shared, sharedOfEvent, withNewState, cancelled, pruned *sqldb.Selection `sql:"optional"`
+	membersAmong string          // those of @events that are members
+	deleteEnded  sqldb.Operation // a limited number of the batches that ended more than @keep microseconds ago
 }
 
 // columns are those of scanBatch.
@@ -301,8 +298,7 @@ func (t Table) Cancel(ctx context.Context, id int64) (open bool, err error) {
 		return false, err
 	}
 	var changed []int64
-	sql := feature.SQL(t.db)
-	if err := t.db.Write(ctx, sqldb.Query(&changed, scan.One, sql.cancel, named.Args{"id": id}).Of(sql.cancelled)); err != nil {
+	if err := t.db.Write(ctx, sqldb.Collect(&changed, scan.One, feature.SQL(t.db).cancel(named.Args{"id": id}))); err != nil {
 		return false, fmt.Errorf("mark it as cancelled: %w", err)
 	}
 	return len(changed) > 0, nil
@@ -331,6 +327,5 @@ func Prune(db sqldb.Tables, keep time.Duration) []sqldb.Statement {
 	if !feature.Knows(db, "batch") {
 		return nil
 	}
-	sql := feature.SQL(db)
-	return []sqldb.Statement{sqldb.Exec(sql.deleteEnded, named.Args{"keep": keep.Microseconds()}).Of(sql.pruned)}
+	return []sqldb.Statement{feature.SQL(db).deleteEnded(named.Args{"keep": keep.Microseconds()})}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,7 +27,7 @@ const (
 	// database does not look like a slow function.
 	timeout = 30 * time.Second
 	// lockWait is short, because other failures wait for the transaction. A later try finds the lock free.
-	lockWait = "250ms"
+	lockWait = 250 * time.Millisecond
 )
 
 // HasReceiver reports whether a receiver of this program or a subscriber gets an event.
@@ -58,7 +59,7 @@ func Fire(ctx context.Context, in store.Store, receiver *waybill.Receiver, ack s
 	if driver.HasOneWriter() {
 		ctx = relayed.With(ctx, relayed.Firing{Deadline: time.Now().Add(relayed.WriteLockFor)})
 	} else if tables := driver.Tables(); tables != nil {
-		if err := tables.LimitLockWaits(ctx, lockWait); err != nil {
+		if err := tables.LimitLockWaits(ctx, sqldb.WaitUpTo(lockWait)); err != nil {
 			return err
 		}
 	}

@@ -11,12 +11,12 @@ var mysql = statements{
 	probeWaiting: `SELECT 1` + mysqlByRetry + `retry_at IS NULL LIMIT 1`,
 	probeFailed:  `SELECT 1` + mysqlByRetry + `retry_at <= @now LIMIT 1`,
 
-	lockName:    "incoming",
+	lock:        sqldb.NamedLock("incoming"),
 	waitingFrom: fromTheStart,
 	failedFrom:  fromTheStart,
 
-	waitingRows: mysqlBatch(`retry_at IS NULL`, `id`),
-	failedRows:  mysqlBatch(`retry_at <= @now`, `retry_at, id`),
+	readWaiting: mysqlBatch(`retry_at IS NULL`, `id`),
+	readFailed:  mysqlBatch(`retry_at <= @now`, `retry_at, id`),
 	deleteDone:  mysqlDelete + ` WHERE id IN (@ids) AND ` + mysqlUnindexed,
 	fail:        `UPDATE waybill_incoming SET error = @error, retry_at = @now + @wait WHERE id = @id`,
 
@@ -31,11 +31,14 @@ SELECT w.n, w.since, f.n, f.since, (SELECT error FROM waybill_incoming WHERE id 
 	rows: `
 SELECT id, CAST(LEFT(name, 2001) AS BINARY), CAST(LEFT(payload, 2001) AS BINARY), CAST(LEFT(headers, 2001) AS BINARY),
        CAST(LEFT(due_at, 2001) AS BINARY), inserted_at, error, retry_at` + mysqlSelected,
-	retry:  `UPDATE waybill_incoming FORCE INDEX (PRIMARY) SET retry_at = @now WHERE id IN (@locked) AND ` + mysqlUnindexed,
-	delete: mysqlDelete + ` WHERE id IN (@locked) AND ` + mysqlUnindexed,
-	filtered: &sqldb.Selection{
-		Table: "waybill_incoming", Unindexed: mysqlUnindexed, Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected,
-	},
+	retry: mysqlFiltered.Change(
+		`UPDATE waybill_incoming FORCE INDEX (PRIMARY) SET retry_at = @now WHERE id IN (@locked) AND ` + mysqlUnindexed),
+	delete:      mysqlFiltered.Change(mysqlDelete + ` WHERE id IN (@locked) AND ` + mysqlUnindexed),
+	afterDelete: keepIDs,
+}
+
+var mysqlFiltered = sqldb.Selection{
+	Table: "waybill_incoming", Unindexed: mysqlUnindexed, Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected,
 }
 
 const (
@@ -55,11 +58,11 @@ const (
 // because it has no snapshot: it could skip a row of an open transaction, and then read the next one after the commit.
 // Texts travel as bytes, so that the character set of the relay's connection does not matter.
 // A row without a dedupe key must not search the events, because MariaDB would read all that have none.
-func mysqlBatch(condition, order string) *sqldb.Selection {
+func mysqlBatch(condition, order string) sqldb.Operation {
 	bytes := func(column string) string {
 		return `IF(` + mysqlSize + ` <= @largest, CAST(` + column + ` AS BINARY), NULL), `
 	}
-	return &sqldb.Selection{
+	return sqldb.Selection{
 		Table: "waybill_incoming", Unindexed: mysqlUnindexed,
 		Find: `
 SELECT id FROM (
@@ -68,12 +71,11 @@ SELECT id FROM (
                  AND (id IN (@except)) IS NOT TRUE ORDER BY ` + order + ` LIMIT @limit) AS candidates) AS sized
  WHERE total - size < @bytes`,
 		Condition: condition,
-		Columns: `id, ` + bytes(`name`) + bytes(`payload`) + `version, ` + bytes(`headers`) + bytes(`dedupe_key`) +
-			bytes(`correlation_id`) + `
+	}.Read(`id, ` + bytes(`name`) + bytes(`payload`) + `version, ` + bytes(`headers`) + bytes(`dedupe_key`) +
+		bytes(`correlation_id`) + `
        IF(length(occurred_at) > 0, CAST(occurred_at AS BINARY), CAST(inserted_at * 0.000001 AS BINARY)),
        CAST(due_at AS BINARY),
        CASE WHEN length(dedupe_key) BETWEEN 1 AND 255 THEN (
        SELECT 1 FROM waybill_event AS e FORCE INDEX (by_dedupe_key)
-        WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) END IS NOT NULL, ` + mysqlSize,
-	}
+        WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) END IS NOT NULL, ` + mysqlSize)
 }

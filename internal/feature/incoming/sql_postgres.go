@@ -38,13 +38,13 @@ SELECT COALESCE((SELECT LEAST(id, @none::bigint - 1) FROM waybill.incoming WHERE
 		poll: func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
 			return pollPostgres(db, poll, waiting, retryDue)
 		},
-		tryLock:     postgresLock,
+		lock:        sqldb.AdvisoryLock(postgresLock),
 		waitingFrom: postgresWaitingFrom,
 		failedFrom:  postgresFailedFrom,
 
-		readWaiting: postgresBatch(waiting, `id`, dueText),
-		readFailed: postgresBatch(
-			`retry_at >= @from::timestamptz AND retry_at <= now() AND NOT `+isWaiting, `retry_at, id`, dueText),
+		readWaiting: sqldb.Plain(postgresBatch(waiting, `id`, dueText)),
+		readFailed: sqldb.Plain(postgresBatch(
+			`retry_at >= @from::timestamptz AND retry_at <= now() AND NOT `+isWaiting, `retry_at, id`, dueText)),
 		deleteDone: `DELETE FROM waybill.incoming WHERE id = ANY(@ids::bigint[])`,
 		fail: `
 UPDATE waybill.incoming SET error = @error::text, retry_at = now() + @wait::bigint * interval '1 microsecond'
@@ -64,12 +64,13 @@ SELECT w.*, f.count, f.since, (SELECT error FROM waybill.incoming WHERE id = f.f
 SELECT id, convert_to(left(name, 2001), 'SQL_ASCII'), convert_to(left(payload::text, 2001), 'SQL_ASCII'),
        convert_to(left(headers::text, 2001), 'SQL_ASCII'), ` + dueText + `, inserted_at, error,
        CASE WHEN NOT ` + isWaiting + ` THEN retry_at END` + selected,
-		retry: `
+		retry: sqldb.Plain(`
 UPDATE waybill.incoming SET retry_at = now(), error = ` + retriedError(dueAt) + `
- WHERE id = ANY(ARRAY(SELECT id` + selected + ` FOR UPDATE SKIP LOCKED)) RETURNING id`,
-		delete: `
+ WHERE id = ANY(ARRAY(SELECT id` + selected + ` FOR UPDATE SKIP LOCKED)) RETURNING id`),
+		delete: sqldb.Plain(`
 DELETE FROM waybill.incoming
- WHERE id = ANY(ARRAY(SELECT id` + selected + ` FOR UPDATE SKIP LOCKED)) RETURNING id`,
+ WHERE id = ANY(ARRAY(SELECT id` + selected + ` FOR UPDATE SKIP LOCKED)) RETURNING id`),
+		afterDelete: keepIDs,
 	}
 }
 

@@ -1,6 +1,7 @@
 package incoming
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -15,8 +16,9 @@ var sqlite = statements{
 	waitingFrom: fromTheStart,
 	failedFrom:  fromTheStart,
 
-	readWaiting: sqliteBatch(`waybill_incoming_next`, isWaiting, `id`),
-	readFailed:  sqliteBatch(`waybill_incoming_retry`, `retry_at <= @now AND NOT `+isWaiting, `retry_at, id`),
+	lock:        sqldb.FileLock,
+	readWaiting: sqldb.Plain(sqliteBatch(`waybill_incoming_next`, isWaiting, `id`)),
+	readFailed:  sqldb.Plain(sqliteBatch(`waybill_incoming_retry`, `retry_at <= @now AND NOT `+isWaiting, `retry_at, id`)),
 	deleteDone:  `DELETE FROM waybill_incoming WHERE id IN (SELECT value FROM json_each(@ids))`,
 	fail:        `UPDATE waybill_incoming SET error = @error, retry_at = @now + @wait WHERE id = @id`,
 
@@ -42,15 +44,17 @@ SELECT id, iif(octet_length(name) < 1e6, substr(name, 1, 2001), ''), iif(` + sql
        iif(` + sqliteFits + `, substr(headers, 1, 2001), ''), substr(due_at, 1, 2001), CAST(inserted_at AS INTEGER),
        ` + sqliteError + `, iif(` + isWaiting + `, NULL, CAST(retry_at AS INTEGER))
   FROM waybill_incoming WHERE id IN (` + sqliteSelected + `) ORDER BY id`,
-	retry: `
+	retry: sqldb.Plain(`
 UPDATE waybill_incoming SET retry_at = @now, error = ` + retriedError(`(due_at)`) + `
- WHERE id IN (` + sqliteSelected + `) AND ` + sqliteFits + ` RETURNING id`,
-	delete: `DELETE FROM waybill_incoming WHERE id IN (` + sqliteSelected + `) RETURNING id`,
+ WHERE id IN (` + sqliteSelected + `) AND ` + sqliteFits + ` RETURNING id`),
+	delete: sqldb.Plain(`DELETE FROM waybill_incoming WHERE id IN (` + sqliteSelected + `) RETURNING id`),
 
 	// After a row with the largest id, SQLite would refuse all further rows.
-	restartIDs: `
+	afterDelete: func(ctx context.Context, db sqldb.Tables) error {
+		return db.Write(ctx, sqldb.Exec(`
 UPDATE sqlite_sequence SET seq = (SELECT COALESCE(max(id), 0) FROM waybill_incoming)
- WHERE name = /*name*/'waybill_incoming' AND seq > 9e18`,
+ WHERE name = /*name*/'waybill_incoming' AND seq > 9e18`))
+	},
 }
 
 func pollSQLite(_ sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {

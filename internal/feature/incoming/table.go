@@ -39,16 +39,14 @@ type statements struct {
 	// These replace poll. They return a row if there is work: see Probes.
 	probeWaiting, probeFailed string `sql:"optional"`
 
-	// tryLock lets one transaction at a time fire rows, because two could change the order of a key. See sqldb.ReadLocked.
-	// In a database without such a statement, the lock has a name.
-	tryLock, lockName string `sql:"optional"`
+	// lock lets one transaction at a time fire rows, because two could change the order of a key.
+	lock sqldb.Lock
 	// These return further parameters for the statements that read waiting or failed rows, such as where to begin.
 	waitingFrom, failedFrom func(sqldb.Tables) named.Args
 
 	// These read a batch, with the parameters @except, @limit, @bytes and @largest, which is MaxSize. Their columns are
-	// the fields of RawRow. A database has either the texts or the selections.
-	readWaiting, readFailed string           `sql:"optional"`
-	waitingRows, failedRows *sqldb.Selection `sql:"optional"`
+	// the fields of RawRow.
+	readWaiting, readFailed sqldb.Operation
 
 	deleteDone string // the rows with the @ids
 	fail       string // sets the @error of the row with the @id, and its next try in @wait microseconds
@@ -56,16 +54,19 @@ type statements struct {
 	state string // returns the fields of State; each count stops at @limit
 
 	// These have the parameters of Filter.args.
-	rows          string           // returns the fields of Row
-	retry, delete string           // return the id of each row that they change
-	filtered      *sqldb.Selection `sql:"optional"` // the rows of those two
+	rows          string          // returns the fields of Row
+	retry, delete sqldb.Operation // return the id of each row that they change
 
-	restartIDs   string      `sql:"optional"` // follows each deletion
+	afterDelete func(context.Context, sqldb.Tables) error
+
 	withoutDueAt *statements `sql:"optional"` // for a store that can use tables without that column
 }
 
 // fromTheStart is for a database in which the entries of deleted rows do not slow the reads down.
 func fromTheStart(sqldb.Tables) named.Args { return nil }
+
+// keepIDs is afterDelete for a database whose counter of ids needs no care.
+func keepIDs(context.Context, sqldb.Tables) error { return nil }
 
 // isWaiting is true for the rows that a relay fires at once, and has an index. A trigger gives a row with a due time a
 // retry_at, so that older relays wait for that time. Such a row has failed only if it has an error too.
@@ -108,25 +109,16 @@ func Probes(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Probe {
 	}
 }
 
-// lockWait keeps a relay out of deadlocks. A transaction that has waited for deadlock_timeout, by default a
-// second, is ended if the one that blocks it is waiting for it at that moment. So a relay must not wait while it holds
-// keys, but an insert has no NOWAIT. This time is only for the short locks of the server itself, as when a table grows.
-// A deadlock remains possible only if a batch holds a key for a whole deadlock_timeout, and waits in just that moment.
-const lockWait = "5ms"
-
 // Lock begins the work of a transaction that fires rows. It returns no rows while another transaction does that.
-// Until settle, a statement fails instead of waiting for a lock.
+// Until settle, a statement fails instead of waiting for a lock. In PostgreSQL, a deadlock remains possible only if the
+// transaction holds a key for a whole deadlock_timeout, and meets a lock at just that moment.
 func (t Table) Lock(ctx context.Context, request Request) (RawBatch, error) {
 	var none, batch RawBatch
 	if exists, err := t.exists(ctx); !exists {
 		return none, err
 	}
 	reads := append([]sqldb.Statement{t.readBatch(&batch, request)}, subscription.ReadActive(t.db, &batch.Subscriptions)...)
-	lock := sqldb.Exec(sqlOf(t.db).tryLock)
-	if name := sqlOf(t.db).lockName; name != "" {
-		lock.Locks = []string{name}
-	}
-	locked, err := sqldb.ReadLocked(ctx, t.db, lock, reads...)
+	locked, err := sqlOf(t.db).lock(ctx, t.db, reads...)
 	if sqldb.IsDenied(err) {
 		err = fmt.Errorf("%w: grant the role the permissions of docs/postgres.md or docs/mysql.md", err)
 	}
@@ -141,7 +133,7 @@ func (t Table) Lock(ctx context.Context, request Request) (RawBatch, error) {
 		size += row.Size
 	}
 	batch.Full = size >= maxBatchSize || len(batch.Rows) == request.Limit
-	return batch, t.db.LimitLockWaits(ctx, lockWait)
+	return batch, t.db.LimitLockWaits(ctx, sqldb.NoWait)
 }
 
 func (t Table) readBatch(batch *RawBatch, request Request) sqldb.Statement {
@@ -153,14 +145,14 @@ func (t Table) readBatch(batch *RawBatch, request Request) sqldb.Statement {
 	args := named.Args{"except": idList(request.Except), "limit": request.Limit, "bytes": maxBatchSize, "largest": MaxSize}
 	sql := sqlOf(t.db)
 	if request.Retry {
-		return sqldb.Query(&batch.Rows, read, sql.readFailed, args, sql.failedFrom(t.db)).Of(sql.failedRows)
+		return sqldb.Collect(&batch.Rows, read, sql.readFailed(args, sql.failedFrom(t.db)))
 	}
-	return sqldb.Query(&batch.Rows, read, sql.readWaiting, args, sql.waitingFrom(t.db)).Of(sql.waitingRows)
+	return sqldb.Collect(&batch.Rows, read, sql.readWaiting(args, sql.waitingFrom(t.db)))
 }
 
 // settle deletes the rows that are done, and stores the error of each row that has failed.
 func (t Table) settle(ctx context.Context, done []int64, failed map[int64]string) error {
-	if err := t.db.LimitLockWaits(ctx, "0"); err != nil { // a commit that notifies waits for other such commits
+	if err := t.db.LimitLockWaits(ctx, sqldb.UsualWait); err != nil { // a commit that notifies waits for other such commits
 		return err
 	}
 	sql := sqlOf(t.db)
@@ -172,15 +164,7 @@ func (t Table) settle(ctx context.Context, done []int64, failed map[int64]string
 	if err := t.db.Write(ctx, statements...); err != nil {
 		return fmt.Errorf("delete the incoming rows that are fired: %w", err)
 	}
-	return t.restartIDs(ctx)
-}
-
-func (t Table) restartIDs(ctx context.Context) error {
-	text := sqlOf(t.db).restartIDs
-	if text == "" {
-		return nil
-	}
-	return t.db.Write(ctx, sqldb.Exec(text))
+	return sql.afterDelete(ctx, t.db)
 }
 
 func (t Table) isLocked(err error) bool { return sqldb.IsLocked(t.db, err) }
@@ -229,7 +213,7 @@ func (t Table) Retry(ctx context.Context, filter Filter) (int, error) {
 		return 0, err
 	}
 	filter.Failed = true
-	return t.change(ctx, "retry incoming rows", sqlOf(t.db).retry, filter)
+	return t.change(ctx, "retry incoming rows", sqlOf(t.db).retry(filter.args()))
 }
 
 // Delete deletes rows that no relay is firing, and returns how many.
@@ -237,15 +221,14 @@ func (t Table) Delete(ctx context.Context, filter Filter) (int, error) {
 	if exists, err := t.exists(ctx); !exists {
 		return 0, err
 	}
-	n, err := t.change(ctx, "delete incoming rows", sqlOf(t.db).delete, filter)
-	return n, cmp.Or(err, t.restartIDs(ctx))
+	n, err := t.change(ctx, "delete incoming rows", sqlOf(t.db).delete(filter.args()))
+	return n, cmp.Or(err, sqlOf(t.db).afterDelete(ctx, t.db))
 }
 
 // change counts the rows that a statement changes. what describes the call in errors.
-func (t Table) change(ctx context.Context, what, text string, filter Filter) (int, error) {
+func (t Table) change(ctx context.Context, what string, statement sqldb.Statement) (int, error) {
 	var changed []int64
-	statement := sqldb.Query(&changed, scan.One, text, filter.args()).Of(sqlOf(t.db).filtered)
-	if err := t.db.PlannedForArgs().Write(ctx, statement); err != nil {
+	if err := t.db.PlannedForArgs().Write(ctx, sqldb.Collect(&changed, scan.One, statement)); err != nil {
 		return 0, fmt.Errorf("%s: %w", what, err)
 	}
 	return len(changed), nil

@@ -41,9 +41,11 @@ func (h *horizon) look(ctx context.Context, tables *Table, checked int64) error 
 	if err != nil {
 		return err
 	}
-	if tables.seesUncommitted() {
-		return h.lookAtEvents(ctx, tables, checked, now.Newest)
-	}
+	return tables.sql.moveHorizon(h, ctx, tables, checked, now)
+}
+
+// lookAtTransactions is for a database that can list the transactions that are firing.
+func (h *horizon) lookAtTransactions(_ context.Context, _ *Table, _ int64, now Firing) error {
 	h.newest = now.Newest
 	h.stuck = slices.ContainsFunc(now.Open, func(open string) bool {
 		return slices.Contains(h.checkpoint.Open, open) || (open == Prepared && len(h.checkpoint.Open) > 0)
@@ -62,7 +64,8 @@ func (h *horizon) look(ctx context.Context, tables *Table, checked int64) error 
 // lookAtEvents is for MySQL, which shows open transactions only to privileged users, but their rows to all. The ids are
 // complete up to the first event that is not committed. An INSERT draws its id a moment before it writes the row, so
 // the horizon never passes the newest event of the look before.
-func (h *horizon) lookAtEvents(ctx context.Context, tables *Table, checked, newest int64) error {
+func (h *horizon) lookAtEvents(ctx context.Context, tables *Table, checked int64, now Firing) error {
+	newest := now.Newest
 	complete := min(max(h.complete, checked), newest) // a restore or a prune can set the ids back
 	first, err := tables.firstUncommitted(ctx, complete, newest)
 	if err != nil {

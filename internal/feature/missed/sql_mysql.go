@@ -1,11 +1,15 @@
 package missed
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
+import (
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+)
 
 func init() { feature.Add(sqldb.MySQL, &mysql) }
 
 const (
 	mysqlNewestEvent = `SELECT COALESCE(max(id), 0) FROM waybill_event`
+	mysqlEventIDs    = `SELECT id FROM waybill_event FORCE INDEX (PRIMARY) WHERE id > @after AND id <= @until ORDER BY id LIMIT @n`
 	mysqlWatches     = `SELECT receiver, kind, event, names, checked_id FROM waybill_watch`
 	mysqlIntoMissed  = `INSERT IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)`
 
@@ -45,7 +49,13 @@ SELECT DISTINCT 0, receiver, NULL, target = '', CONCAT(_binary'[', event_id, _bi
 }
 
 var mysql = Statements{
-	Lists: true,
+	lists: asRows{},
+	firing: func(newest *[]int64, _ *[]string) []sqldb.Statement {
+		read := sqldb.Query(newest, scan.One, mysqlNewestEvent)
+		read.Uncommitted = true
+		return []sqldb.Statement{read}
+	},
+	moveHorizon: (*horizon).lookAtEvents,
 
 	Watches: mysqlWatches,
 	AddWatches: `
@@ -55,9 +65,7 @@ INSERT INTO waybill_watch (receiver, kind, event, names, checked_id) VALUES @wat
 	Advance: `
 UPDATE waybill_watch SET checked_id = @to WHERE checked_id = @from AND (receiver, kind, event) IN (@watches);
 SELECT true FROM (SELECT row_number() OVER () AS n FROM waybill_watch) AS numbers WHERE n <= ROW_COUNT()`,
-	NewestEvent: mysqlNewestEvent,
-	Poll:        mysqlNewestEvent,
-	EventIDs:    `SELECT id FROM waybill_event FORCE INDEX (PRIMARY) WHERE id > @after AND id <= @until ORDER BY id LIMIT @n`,
+	Poll: mysqlNewestEvent,
 
 	StepEnd: `
 SELECT LEAST(@until,

@@ -1,6 +1,9 @@
 package missed
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
+import (
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+)
 
 func init() { feature.Add(sqldb.Postgres, &Postgres) }
 
@@ -45,6 +48,10 @@ SELECT 0, receiver, NULL, keyless, array_to_json(array_agg(event_id))::text
 
 // Postgres has the statements for PostgreSQL.
 var Postgres = Statements{
+	lists:       asJSON{},
+	firing:      firingInPostgres,
+	moveHorizon: (*horizon).lookAtTransactions,
+
 	Watches: postgresWatches,
 	AddWatches: `
 INSERT INTO waybill.watch (receiver, kind, event, names, checked_id)
@@ -60,17 +67,8 @@ UPDATE waybill.watch SET checked_id = @to::bigint
        SELECT w.ctid FROM ` + postgresGivenWatches + ` JOIN waybill.watch AS w USING (receiver, kind, event)
         WHERE checked_id = @from::bigint FOR UPDATE OF w SKIP LOCKED))
 RETURNING true`,
-	NewestEvent: `SELECT GREATEST(` + postgresDrawnEvent + `, max(id)) FROM waybill.event`,
 	Poll: `SELECT ` + postgresDrawnEvent + `
  WHERE has_sequence_privilege(/*name*/'waybill.event_id_seq', 'USAGE, SELECT')`,
-	// A transaction locks the sequence before it draws an id, and until its end. Transaction ids would not do: one
-	// is assigned only after the draw, and each long transaction of the server would delay the check. PREPARE
-	// TRANSACTION changes how pg_locks names a transaction, so all prepared ones have the same name.
-	OpenFires: `
-SELECT CASE WHEN pid IS NULL THEN '` + Prepared + `' ELSE virtualtransaction END FROM pg_locks
- WHERE relation = /*name*/'waybill.event_id_seq'::regclass AND mode = 'RowExclusiveLock'
-   AND pid IS DISTINCT FROM pg_backend_pid()
-   AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`,
 
 	StepEnd: `
 SELECT LEAST(until,
@@ -128,4 +126,17 @@ SELECT event_id FROM (SELECT @kind::text) AS asked (kind) CROSS JOIN LATERAL (
 	Delete: `
 DELETE FROM waybill.missed
  WHERE receiver = @receiver::text AND kind = @kind::text AND event_id = ANY(` + postgresGivenEvents + `)`,
+}
+
+func firingInPostgres(newest *[]int64, open *[]string) []sqldb.Statement {
+	const newestEvent = `SELECT GREATEST(` + postgresDrawnEvent + `, max(id)) FROM waybill.event`
+	// A transaction locks the sequence before it draws an id, and until its end. Transaction ids would not do: one
+	// is assigned only after the draw, and each long transaction of the server would delay the check. PREPARE
+	// TRANSACTION changes how pg_locks names a transaction, so all prepared ones have the same name.
+	const openFires = `
+SELECT CASE WHEN pid IS NULL THEN '` + Prepared + `' ELSE virtualtransaction END FROM pg_locks
+ WHERE relation = /*name*/'waybill.event_id_seq'::regclass AND mode = 'RowExclusiveLock'
+   AND pid IS DISTINCT FROM pg_backend_pid()
+   AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`
+	return []sqldb.Statement{sqldb.Query(newest, scan.One, newestEvent), sqldb.Query(open, scan.One, openFires)}
 }

@@ -1,6 +1,9 @@
 package missed
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
+import (
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+)
 
 func init() { feature.Add(sqldb.SQLite, &SQLite) }
 
@@ -55,8 +58,15 @@ SELECT 0, receiver, NULL, keyless, json_group_array(event_id)
  GROUP BY receiver, keyless`
 }
 
-// SQLite has no OpenFires, because there is one writer at a time.
+// SQLite has the statements for SQLite.
 var SQLite = Statements{
+	lists: asJSON{},
+	// There is one writer at a time, so no open transaction has an older id.
+	firing: func(newest *[]int64, _ *[]string) []sqldb.Statement {
+		return []sqldb.Statement{sqldb.Query(newest, scan.One, sqliteNewestEvent)}
+	},
+	moveHorizon: (*horizon).lookAtTransactions,
+
 	Watches: sqliteWatches,
 	AddWatches: `
 INSERT INTO waybill_watch (receiver, kind, event, names, checked_id)
@@ -67,8 +77,7 @@ SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_ex
 	RemoveWatches: `DELETE FROM waybill_watch WHERE ` + sqliteGivenWatches,
 	Advance: `
 UPDATE waybill_watch SET checked_id = @to WHERE checked_id = @from AND ` + sqliteGivenWatches + ` RETURNING true`,
-	NewestEvent: sqliteNewestEvent,
-	Poll:        sqliteNewestEvent,
+	Poll: sqliteNewestEvent,
 
 	StepEnd: `
 SELECT min(until,

@@ -17,20 +17,19 @@ import (
 // missesAtOnce is how many rows of table missed one statement changes.
 const missesAtOnce = 1000
 
-// Statements are the texts for one database. @watches is a JSON array of Watch, and @misses one of missRow.
+// Statements are the texts for one database.
 type Statements struct {
-	// Lists says that the parameters are lists instead of JSON. Then @watches and @misses have the rows that a statement
-	// inserts, or else their primary keys.
-	Lists bool `sql:"optional"`
+	lists listEncoding // of @watches, @misses and @ids
+
+	// firing returns the reads of Table.Firing, and moveHorizon draws the conclusion from their result.
+	firing      func(newest *[]int64, open *[]string) []sqldb.Statement
+	moveHorizon func(h *horizon, ctx context.Context, tables *Table, checked int64, now Firing) error
 
 	Watches       string // returns the columns of watch
 	AddWatches    string // @watches, @checked
 	RemoveWatches string // @watches
 	Advance       string // @watches, @from, @to; returns true for each row that it has changed
-	NewestEvent   string
 	Poll          string // returns the last id that was drawn, or no row without the right to read that
-	OpenFires     string `sql:"optional"` // returns a text for each transaction; empty if ids are in the order of the commits
-	EventIDs      string `sql:"optional"` // @after, @until, @n; replaces OpenFires if a read can see uncommitted events
 
 	StepEnd       string // @after, @until, @events, @rows; returns the last id of a step
 	RoutesOfRange string // @after, @until; see routes
@@ -82,62 +81,42 @@ func scanWatch(r scan.Row, w *Watch) error {
 
 // AddWatches adds watches that have checked the events up to an id. One that exists gets only the Names.
 func (t *Table) AddWatches(ctx context.Context, watches []Watch, checked int64) error {
-	args := named.Args{"watches": jsonList(watches), "checked": checked}
-	if t.sql.Lists {
-		args = named.Args{"watches": rowsOf(watches, func(w Watch) []any { return append(w.key(), jsonList(w.Names), checked) })}
-	}
-	if err := t.db.Write(ctx, sqldb.Exec(t.sql.AddWatches, args)); err != nil {
+	if err := t.db.Write(ctx, sqldb.Exec(t.sql.AddWatches, t.sql.lists.newWatches(watches, checked))); err != nil {
 		return fmt.Errorf("record which events the receivers declare: %w", err)
 	}
 	return nil
 }
 
 func (t *Table) RemoveWatches(ctx context.Context, watches []Watch) error {
-	if err := t.db.Write(ctx, sqldb.Exec(t.sql.RemoveWatches, t.watchArgs(watches))); err != nil {
+	if err := t.db.Write(ctx, sqldb.Exec(t.sql.RemoveWatches, t.sql.lists.watches(watches))); err != nil {
 		return fmt.Errorf("record which events the receivers no longer declare: %w", err)
 	}
 	return nil
 }
 
-func (t *Table) watchArgs(watches []Watch) named.Args {
-	if t.sql.Lists {
-		return named.Args{"watches": rowsOf(watches, Watch.key)}
-	}
-	return named.Args{"watches": jsonList(watches)}
-}
-
-func (w Watch) key() []any { return []any{w.Receiver, w.Kind, w.Event} }
-
 // Firing returns the newest event, and the transactions that can still commit an older one.
 func (t *Table) Firing(ctx context.Context) (firing Firing, err error) {
 	var newest []int64
-	statements := []sqldb.Statement{sqldb.Query(&newest, scan.One, t.sql.NewestEvent)}
-	statements[0].Uncommitted = t.seesUncommitted()
-	if t.sql.OpenFires != "" {
-		statements = append(statements, sqldb.Query(&firing.Open, scan.One, t.sql.OpenFires))
-	}
-	if err := t.db.Read(ctx, statements...); err != nil {
+	if err := t.db.Read(ctx, t.sql.firing(&newest, &firing.Open)...); err != nil {
 		return Firing{}, fmt.Errorf("find the newest event: %w", err)
 	}
 	firing.Newest = newest[0]
 	return firing, nil
 }
 
-func (t *Table) seesUncommitted() bool { return t.sql.EventIDs != "" }
-
 // firstUncommitted returns the first event in a range of ids that is not committed, or 0. It can also return one that a
-// prune has just deleted.
+// prune has just deleted. Only MySQL can tell.
 func (t *Table) firstUncommitted(ctx context.Context, after, until int64) (int64, error) {
 	for after < until {
 		var all, committed []int64
 		args := named.Args{"after": after, "until": until, "n": checkedEvents}
-		read := sqldb.Query(&all, scan.One, t.sql.EventIDs, args)
+		read := sqldb.Query(&all, scan.One, mysqlEventIDs, args)
 		read.Uncommitted = true
 		err := t.db.Read(ctx, read)
 		if err == nil && len(all) > 0 {
 			after = all[len(all)-1]
 			args["until"], args["n"] = after, math.MaxInt
-			err = t.db.Read(ctx, sqldb.Query(&committed, scan.One, t.sql.EventIDs, args))
+			err = t.db.Read(ctx, sqldb.Query(&committed, scan.One, mysqlEventIDs, args))
 		}
 		if err != nil {
 			return 0, fmt.Errorf("find the events of open transactions: %w", err)
@@ -159,7 +138,7 @@ func (t *Table) firstUncommitted(ctx context.Context, after, until int64) (int64
 func (t *Table) Advance(ctx context.Context, watches []Watch, checked int64) (bool, error) {
 	var changed []bool
 	args := named.Args{"from": watches[0].Checked, "to": checked}
-	if err := t.db.Write(ctx, sqldb.Query(&changed, scan.One, t.sql.Advance, args, t.watchArgs(watches))); err != nil {
+	if err := t.db.Write(ctx, sqldb.Query(&changed, scan.One, t.sql.Advance, args, t.sql.lists.watches(watches))); err != nil {
 		return false, fmt.Errorf("record that the events up to %d are checked: %w", checked, err)
 	}
 	return len(changed) == len(watches), nil
@@ -171,7 +150,7 @@ func (t *Table) RecordUnmatched(ctx context.Context, events []int64) ([]string, 
 }
 
 func (t *Table) recordByID(ctx context.Context, kind Kind, events []int64) (names []string, err error) {
-	args := named.Args{"kind": string(kind), "ids": t.idList(events)}
+	args := named.Args{"kind": string(kind), "ids": t.sql.lists.ids(events)}
 	if err := t.db.Write(ctx, sqldb.Query(&names, scan.One, t.sql.RecordByID, args)); err != nil {
 		return nil, fmt.Errorf("record %d events without a receiver: %w", len(events), err)
 	}
@@ -259,7 +238,7 @@ func (t *Table) delete(ctx context.Context, receiver string, kind Kind, events [
 	if len(events) == 0 {
 		return nil
 	}
-	args := named.Args{"receiver": receiver, "kind": string(kind), "ids": t.idList(events)}
+	args := named.Args{"receiver": receiver, "kind": string(kind), "ids": t.sql.lists.ids(events)}
 	if err := t.db.Write(ctx, sqldb.Exec(t.sql.Delete, args)); err != nil {
 		return fmt.Errorf("delete %d records of missed events of %s: %w", len(events), receiver, err)
 	}
@@ -272,28 +251,4 @@ func Poll(db sqldb.Tables, nextEvent *int64) []sqldb.Probe {
 		return nil
 	}
 	return []sqldb.Probe{{Text: feature.SQL(db).Poll, Set: func(newest int64) { *nextEvent = newest + 1 }}}
-}
-
-func (t *Table) idList(ids []int64) any {
-	if t.sql.Lists {
-		return ids
-	}
-	return jsonList(ids)
-}
-
-func rowsOf[T any](values []T, row func(T) []any) [][]any {
-	rows := make([][]any, len(values))
-	for i, value := range values {
-		rows[i] = row(value)
-	}
-	return rows
-}
-
-// jsonList puts a list into one parameter.
-func jsonList[T any](values []T) string {
-	if len(values) == 0 {
-		return "[]"
-	}
-	text, _ := json.Marshal(values) // cannot fail on strings and numbers
-	return string(text)
 }

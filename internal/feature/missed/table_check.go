@@ -62,7 +62,7 @@ func (t *Table) checkBeforePrune(ctx context.Context, ids []int64) error {
 	if err != nil || len(behind) == 0 {
 		return err
 	}
-	found, err := t.readRoutes(ctx, t.sql.RoutesOfIDs, named.Args{"ids": t.idList(ids)})
+	found, err := t.readRoutes(ctx, t.sql.RoutesOfIDs, named.Args{"ids": t.sql.lists.ids(ids)})
 	if err == nil {
 		err = t.record(ctx, found, behind, false)
 	}
@@ -149,12 +149,7 @@ type missRow struct {
 func (t *Table) record(ctx context.Context, found routes, watches []Watch, confirmed bool) error {
 	var misses []missRow
 	write := func() error {
-		if t.sql.Lists {
-			row := func(m missRow) []any { return []any{m.Receiver, m.Kind, m.EventID, m.Event, m.RecordedAt, confirmed} }
-			return t.db.Write(ctx, sqldb.Exec(t.sql.Record, named.Args{"misses": rowsOf(misses, row)}))
-		}
-		args := named.Args{"misses": jsonList(misses), "confirmed": confirmed}
-		return t.db.Write(ctx, sqldb.Exec(t.sql.Record, args))
+		return t.db.Write(ctx, sqldb.Exec(t.sql.Record, t.sql.lists.newMisses(misses, confirmed)))
 	}
 	// A release adds its watches before it uses a new name, so a read after the routes knows each name in them.
 	allWatches := sync.OnceValues(func() ([]Watch, error) { return t.Watches(ctx) })

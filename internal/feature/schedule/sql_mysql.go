@@ -26,6 +26,7 @@ UPDATE waybill_schedule
        former_spec = @former_spec, former_next_at = @former_next_at
  WHERE name = @name AND version = @version;
 SELECT true FROM DUAL WHERE ROW_COUNT() > 0`,
+	runWrite: limitAndWrite,
 	writeCommand: `
 INSERT INTO waybill_pause (lane, receiver, until, paused_by, reason, since, cause)
 VALUES (@lane, @receiver, @until, @by, @reason, @since, @cause)

@@ -1,6 +1,10 @@
 package schedule
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
+import (
+	"context"
+
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+)
 
 func init() { feature.Add(sqldb.Postgres, &postgres) }
 
@@ -36,5 +40,7 @@ VALUES (@lane::text, @receiver::text, @until::timestamptz, @by::text, @reason::t
 	delete:         `DELETE FROM waybill.schedule WHERE name = @name::text`,
 	deleteCommands: `DELETE FROM waybill.pause WHERE lane = ANY(@lanes::text[]) AND receiver = ANY(@receivers::text[])`,
 
-	limitLockWait: `SELECT set_config('lock_timeout', '1s', true)`,
+	runWrite: func(ctx context.Context, db sqldb.Tables, write sqldb.Statement) error {
+		return db.WriteAndLock(ctx, sqldb.Exec(`SELECT set_config('lock_timeout', '1s', true)`), write)
+	},
 }

@@ -26,6 +26,7 @@ VALUES (@name, @version + 1, @fired_for, @spec, @next_at, @former_spec, @former_
        former_spec = excluded.former_spec, former_next_at = excluded.former_next_at
  WHERE s.version = @version
 RETURNING true`,
+	runWrite: limitAndWrite,
 	writeCommand: `
 INSERT OR REPLACE INTO waybill_pause (lane, receiver, until, by, reason, since, cause)
 VALUES (@lane, @receiver, @until, @by, @reason, @since, @cause)`,

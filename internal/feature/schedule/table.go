@@ -76,9 +76,9 @@ type statements struct {
 	write, writeCommand    string
 	delete, deleteCommands string
 
-	// limitLockWait precedes write. It lets that wait for a process that fires the same time, but only briefly, because
-	// the wait delays other schedules. Without it, Tables.LimitLockWaits does that.
-	limitLockWait string `sql:"optional"`
+	// runWrite lets write wait for a process that fires the same time, but only for a second, because the wait delays
+	// other schedules.
+	runWrite func(ctx context.Context, db sqldb.Tables, write sqldb.Statement) error
 }
 
 var feature = sqldb.Feature[statements]{Name: "schedules"}
@@ -160,14 +160,8 @@ func withCommands(found []Row, commands []store.Pause) []Row {
 // Write stores a row with the next version, unless its version has changed. A store inside a transaction keeps the
 // row locked until its end.
 func (t Table) Write(ctx context.Context, row Row) (written bool, err error) {
-	var statements []sqldb.Statement
-	if text := t.sql().limitLockWait; text != "" {
-		statements = append(statements, sqldb.Exec(text))
-	} else if err := t.db.LimitLockWaits(ctx, "1s"); err != nil {
-		return false, fmt.Errorf("write the schedule: %w", err)
-	}
 	var changed []bool
-	statements = append(statements, sqldb.Query(&changed, scan.One, t.sql().write, named.Args{
+	write := sqldb.Query(&changed, scan.One, t.sql().write, named.Args{
 		"name":           row.Name,
 		"version":        row.Version,
 		"fired_for":      sqldb.OrNull(row.FiredFor),
@@ -175,14 +169,22 @@ func (t Table) Write(ctx context.Context, row Row) (written bool, err error) {
 		"next_at":        row.Current.Next,
 		"former_spec":    row.Former.Spec,
 		"former_next_at": sqldb.OrNull(row.Former.Next),
-	}))
-	switch err := t.db.WriteAndLock(ctx, statements...); {
+	})
+	switch err := t.sql().runWrite(ctx, t.db, write); {
 	case sqldb.KindOf(err) == sqldb.LockTimeout:
 		return false, fmt.Errorf("another transaction locks its row in table schedule: %w", err)
 	case err != nil:
 		return false, fmt.Errorf("write the schedule: %w", err)
 	}
 	return len(changed) > 0, nil
+}
+
+// limitAndWrite is runWrite for a database in which LimitLockWaits covers a feature's own statements.
+func limitAndWrite(ctx context.Context, db sqldb.Tables, write sqldb.Statement) error {
+	if err := db.LimitLockWaits(ctx, sqldb.WaitUpTo(time.Second)); err != nil {
+		return err
+	}
+	return db.WriteAndLock(ctx, write)
 }
 
 // WriteCommand replaces a command for a schedule.

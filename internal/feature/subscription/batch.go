@@ -149,7 +149,7 @@ func (b *Batch) readNext(ctx context.Context, db sqldb.Tables) (placeholders []o
 	sql := feature.SQL(db)
 	receivers := stored.PlaceholderReceivers(b.replay.Keys)
 	next, args := sql.next(db, receivers)
-	locked, err := sqldb.ReadLocked(ctx, db, sql.lock(b.replay.Keys),
+	locked, err := sql.lock(b.replay.Keys)(ctx, db,
 		sqldb.Query(&placeholders, scanOwed, next, args, named.Args{"receivers": receivers, "limit": b.limit}),
 		sqldb.Query(&rows, ScanRow, sql.all))
 	if err == nil && !locked {

@@ -40,18 +40,19 @@ SELECT n, since, COALESCE((SELECT last_error FROM waybill_delivery WHERE id = bl
                COALESCE(min(IF(` + mysqlBlocks + `, id, NULL)), 0) AS blocking
           FROM ` + mysqlDueIndex + ` WHERE status = 'pending' AND receiver = @placeholder_receiver) AS counted`,
 
-	releasePlaceholders: mysqlUpdate + `receiver = @receiver, available_at = GREATEST(due_at, @now)` + mysqlLocked,
-	released: mysqlSelection(`receiver = @placeholder_receiver AND target <> ''`, `
+	releasePlaceholders: mysqlSelection(`receiver = @placeholder_receiver AND target <> ''`, `
        AND (SELECT 1 FROM waybill_delivery AS own FORCE INDEX (by_event)
-             WHERE own.event_id = p.event_id AND own.receiver = @receiver AND own.target = p.target LIMIT 1) IS NULL`),
-	deletePlaceholders:      `DELETE waybill_delivery FROM waybill_delivery FORCE INDEX (PRIMARY)` + mysqlLocked,
-	deleted:                 mysqlSelection(`receiver = @placeholder_receiver AND target = ''`, ``),
-	resetFailedPlaceholders: mysqlUpdate + `available_at = ` + stored.MicrosOwnKey + mysqlLocked,
-	reset:                   mysqlSelection(`receiver IN (@receivers) AND attempts > 0 AND available_at < `+stored.MicrosOwnKey, ``),
+             WHERE own.event_id = p.event_id AND own.receiver = @receiver AND own.target = p.target LIMIT 1) IS NULL`).Change(
+		mysqlUpdate + `receiver = @receiver, available_at = GREATEST(due_at, @now)` + mysqlLocked),
+	deletePlaceholders: mysqlSelection(`receiver = @placeholder_receiver AND target = ''`, ``).Change(
+		`DELETE waybill_delivery FROM waybill_delivery FORCE INDEX (PRIMARY)` + mysqlLocked),
+	resetFailedPlaceholders: mysqlSelection(
+		`receiver IN (@receivers) AND attempts > 0 AND available_at < `+stored.MicrosOwnKey, ``).Change(
+		mysqlUpdate + `available_at = ` + stored.MicrosOwnKey + mysqlLocked),
 
-	poll:       pollMySQL,
-	lockPrefix: "plan ",
-	next:       nextMySQL,
+	poll: pollMySQL,
+	lock: lockMySQL,
+	next: nextMySQL,
 	postponePlaceholder: mysqlUpdate + `attempts = attempts + 1, starts = starts + 1, last_error = @error,
        available_at = IF(@wait <> 0, @now + @wait, ` + stored.MicrosOwnKey + `),
        due_at = CASE WHEN @unwanted THEN @now + @wait WHEN target = '' THEN LEAST(due_at, @now) ELSE due_at END
@@ -68,9 +69,9 @@ const (
 )
 
 // mysqlSelection selects placeholders. ofOthers is a further condition, which reads other rows.
-func mysqlSelection(condition, ofOthers string) *sqldb.Selection {
+func mysqlSelection(condition, ofOthers string) sqldb.Selection {
 	condition = `status = 'pending' AND ` + condition
-	return &sqldb.Selection{
+	return sqldb.Selection{
 		Table: "waybill_delivery", Unindexed: mysqlUnindexed,
 		Find: `SELECT id FROM ` + mysqlDueIndex + ` WHERE ` + condition + ofOthers, Condition: condition,
 	}
@@ -111,6 +112,14 @@ func mysqlForEach(receivers []string, branch string) (string, named.Args) {
 		args[name], branches[i] = receiver, fmt.Sprintf(branch, "@"+name)
 	}
 	return strings.Join(branches, ` UNION ALL `), args
+}
+
+func lockMySQL(keys []string) sqldb.Lock {
+	names := make([]string, len(keys))
+	for i, key := range keys {
+		names[i] = "plan " + key
+	}
+	return sqldb.NamedLock(names...)
 }
 
 func nextMySQL(_ sqldb.Tables, receivers []string) (string, named.Args) {

@@ -3,6 +3,7 @@ package subscription
 import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
 func init() { feature.Add(sqldb.Postgres, &postgres) }
@@ -31,25 +32,25 @@ SELECT count(*), min(due_at) FILTER (WHERE due_at <= now()),
        COALESCE(min(id) FILTER (WHERE blocks), 0)
   FROM waybill.delivery AS d, LATERAL (SELECT last_error <> '' AND available_at = ` + stored.PostgresOwnKey + `) AS b (blocks)
  WHERE receiver = @placeholder_receiver::text AND status = 'pending'`,
-	releasePlaceholders: `
+	releasePlaceholders: sqldb.Plain(`
 UPDATE waybill.delivery AS n SET receiver = @receiver::text, available_at = GREATEST(due_at, now())
  WHERE receiver = @placeholder_receiver::text AND status = 'pending' AND target <> ''
    AND NOT EXISTS (SELECT FROM waybill.delivery
-                    WHERE event_id = n.event_id AND receiver = @receiver::text AND target_digest = n.target_digest)`,
-	deletePlaceholders: `
+                    WHERE event_id = n.event_id AND receiver = @receiver::text AND target_digest = n.target_digest)`),
+	deletePlaceholders: sqldb.Plain(`
 DELETE FROM waybill.delivery WHERE receiver = @placeholder_receiver::text AND status = 'pending' AND target = ''
-RETURNING true`,
-	resetFailedPlaceholders: `
+RETURNING true`),
+	resetFailedPlaceholders: sqldb.Plain(`
 UPDATE waybill.delivery SET available_at = ` + stored.PostgresOwnKey + `
  WHERE id = ANY(ARRAY(
        SELECT id FROM waybill.delivery
         WHERE receiver = ANY(@receivers::text[]) AND status = 'pending' AND available_at < ` + stored.PostgresOwnKey + `
           AND attempts > 0
-          FOR UPDATE SKIP LOCKED))`,
+          FOR UPDATE SKIP LOCKED))`),
 
-	poll:    pollPostgres,
-	tryLock: postgresLock,
-	next:    nextPostgres,
+	poll: pollPostgres,
+	lock: func(keys []string) sqldb.Lock { return sqldb.AdvisoryLock(postgresLock, named.Args{"keys": keys}) },
+	next: nextPostgres,
 	postponePlaceholder: `
 UPDATE waybill.delivery
    SET attempts = attempts + 1, starts = starts + 1, last_error = @error::text,

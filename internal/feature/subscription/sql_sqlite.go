@@ -30,17 +30,18 @@ SELECT n, since, COALESCE((SELECT last_error FROM waybill_delivery WHERE id = bl
                count(*) FILTER (WHERE last_error <> '' AND due_at <= @now AND NOT ` + sqliteBlocks + `) AS aside,
                COALESCE(min(id) FILTER (WHERE ` + sqliteBlocks + `), 0) AS blocking
           FROM ` + sqliteDueIndex + ` WHERE receiver = @placeholder_receiver AND status = 'pending')`,
-	releasePlaceholders: `
+	releasePlaceholders: sqldb.Plain(`
 UPDATE OR IGNORE ` + sqliteDueIndex + ` SET receiver = @receiver, available_at = max(due_at, @now)
- WHERE receiver = @placeholder_receiver AND status = 'pending' AND target <> ''`,
-	deletePlaceholders: `
-DELETE FROM ` + sqliteDueIndex + ` WHERE receiver = @placeholder_receiver AND status = 'pending' AND target = '' RETURNING true`,
-	resetFailedPlaceholders: `
+ WHERE receiver = @placeholder_receiver AND status = 'pending' AND target <> ''`),
+	deletePlaceholders: sqldb.Plain(`
+DELETE FROM ` + sqliteDueIndex + ` WHERE receiver = @placeholder_receiver AND status = 'pending' AND target = '' RETURNING true`),
+	resetFailedPlaceholders: sqldb.Plain(`
 UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.MicrosOwnKey + `
  WHERE receiver IN (SELECT value FROM json_each(@receivers)) AND status = 'pending'
-   AND attempts > 0 AND available_at < ` + stored.MicrosOwnKey,
+   AND attempts > 0 AND available_at < ` + stored.MicrosOwnKey),
 
 	poll: pollSQLite,
+	lock: func([]string) sqldb.Lock { return sqldb.FileLock },
 	next: func(sqldb.Tables, []string) (string, named.Args) { return sqliteNext, nil },
 	postponePlaceholder: `
 UPDATE waybill_delivery

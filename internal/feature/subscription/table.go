@@ -57,18 +57,15 @@ type statements struct {
 	write string
 	end   string // ends that of @receiver and sets its @revision; it returns a row unless it had ended
 
-	countPlaceholders       string // returns the fields of Placeholders for those of @placeholder_receiver
-	releasePlaceholders     string // makes those of @placeholder_receiver that have a key deliveries of @receiver
-	deletePlaceholders      string // of @placeholder_receiver, without a key; it returns a row for each
-	resetFailedPlaceholders string // gives those of @receivers the available_at of new placeholders
-	// These select the rows of the last three.
-	released, deleted, reset *sqldb.Selection `sql:"optional"`
+	countPlaceholders       string          // returns the fields of Placeholders for those of @placeholder_receiver
+	releasePlaceholders     sqldb.Operation // makes those of @placeholder_receiver that have a key deliveries of @receiver
+	deletePlaceholders      sqldb.Operation // of @placeholder_receiver, without a key; it returns a row for each
+	resetFailedPlaceholders sqldb.Operation // gives those of @receivers the available_at of new placeholders
 
 	// poll sets found to the keys of the receivers that have placeholders to plan. receivers are those of placeholders.
 	poll func(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement
-	// tryLock makes a transaction the only one that plans for the receiver with the @keys. See sqldb.ReadLocked.
-	// In a database without such a statement, the locks have names: lockPrefix and a key.
-	tryLock, lockPrefix string `sql:"optional"`
+	// lock makes a transaction the only one that plans for the receiver with these keys.
+	lock func(keys []string) sqldb.Lock
 	// next returns a statement and further parameters for it, such as where to begin. It returns up to @limit new
 	// placeholders of each of the @receivers by id, and as many that are due again.
 	next func(db sqldb.Tables, receivers []string) (string, named.Args)
@@ -78,16 +75,6 @@ type statements struct {
 
 	// knownFor is how long Fire can miss a change of the table. Subscribe and AfterEnd wait that out.
 	knownFor time.Duration `sql:"optional"`
-}
-
-func (s *statements) lock(keys []string) sqldb.Statement {
-	lock := sqldb.Exec(s.tryLock, named.Args{"keys": keys})
-	if s.lockPrefix != "" {
-		for _, key := range keys {
-			lock.Locks = append(lock.Locks, s.lockPrefix+key)
-		}
-	}
-	return lock
 }
 
 var feature = sqldb.Feature[statements]{Name: "subscriptions"}
@@ -220,14 +207,14 @@ func (t Table) Subscribe(ctx context.Context, key string, starting bool) (active
 			retry = retry || read.lacksEventOf(reg.Receiver(key))
 			args := served.args()
 			args["read_revision"] = read.revision
-			statements = append(statements, counting(&written[i], sql.write, args))
+			statements = append(statements, counting(&written[i], sqldb.Exec(sql.write, args)))
 		}
 		if len(statements) == 0 {
 			return true, nil
 		}
 		if retry {
-			reset := sqldb.Exec(sql.resetFailedPlaceholders, named.Args{"receivers": stored.PlaceholderReceivers(keys)})
-			statements = append(statements, reset.Of(sql.reset))
+			reset := sql.resetFailedPlaceholders(named.Args{"receivers": stored.PlaceholderReceivers(keys)})
+			statements = append(statements, reset)
 		}
 		if err := db.Write(ctx, statements...); err != nil {
 			return false, fmt.Errorf("write the subscription of receiver %s: %w", key, err)
@@ -252,8 +239,8 @@ func (t Table) End(ctx context.Context, receiver string) (found bool, dropped in
 		return false, 0, err
 	}
 	var ended int64
-	end := counting(&ended, feature.SQL(t.db).end, named.Args{"receiver": receiver, "revision": newRevision()})
-	statements := append([]sqldb.Statement{end}, t.endPlaceholders(receiver, &dropped)...)
+	end := sqldb.Exec(feature.SQL(t.db).end, named.Args{"receiver": receiver, "revision": newRevision()})
+	statements := append([]sqldb.Statement{counting(&ended, end)}, t.endPlaceholders(receiver, &dropped)...)
 	if err := t.db.Searching().Write(ctx, statements...); err != nil {
 		return false, 0, fmt.Errorf("end the subscription of receiver %s: %w", receiver, err)
 	}
@@ -297,16 +284,17 @@ func (t Table) endPlaceholders(receiver string, dropped *int64) []sqldb.Statemen
 	placeholders := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(receiver)}
 	sql := feature.SQL(t.db)
 	return []sqldb.Statement{
-		sqldb.Exec(sql.releasePlaceholders, placeholders, named.Args{"receiver": receiver}).Of(sql.released),
-		counting(dropped, sql.deletePlaceholders, placeholders).Of(sql.deleted),
+		sql.releasePlaceholders(placeholders, named.Args{"receiver": receiver}),
+		counting(dropped, sql.deletePlaceholders(placeholders)),
 	}
 }
 
 // counting returns a statement that counts the rows of its answer.
-func counting(count *int64, text string, args named.Args) sqldb.Statement {
-	each := func(scan.Row) error {
+func counting(count *int64, s sqldb.Statement) sqldb.Statement {
+	s.Reset = func() { *count = 0 }
+	s.Each = func(scan.Row) error {
 		*count++
 		return nil
 	}
-	return sqldb.Statement{Text: text, Args: []any{args}, Reset: func() { *count = 0 }, Each: each}
+	return s
 }

@@ -42,9 +42,9 @@ type Tables interface {
 	// WriteAndLock is Write for the locks that a transaction of the store holds until its commit. The server ends
 	// that transaction if the client is lost.
 	WriteAndLock(ctx context.Context, statements ...Statement) error
-	// LimitLockWaits limits each wait for a lock in the rest of a transaction that the store has begun, as in "5ms".
+	// LimitLockWaits limits each wait for a lock in the rest of a transaction that the store has begun.
 	// It applies to Fire and to the program's functions. Only in MySQL does it apply to Read and Write too.
-	LimitLockWaits(ctx context.Context, limit string) error
+	LimitLockWaits(ctx context.Context, wait LockWait) error
 	// CheckVisible returns an error if row-level security can hide rows of these tables from the store. It guards the
 	// steps that would do harm if they took a hidden row for a missing one.
 	CheckVisible(ctx context.Context, tables ...string) error
@@ -90,43 +90,22 @@ type Statement struct {
 	// Long marks the one statement of a Read that can read many rows. A store that runs statements one
 	// by one gives it a LongTimeout. A store that sends them together does that for the whole call.
 	Long bool
+	// Uncommitted makes a Read in MySQL see the changes of open transactions too.
+	Uncommitted bool
 	// Err is why the statement could not be built. The call returns it, and changes nothing.
 	Err error
 
-	// The other fields are for MySQL.
-	Rows *Selection
-	// Locks replaces the text of a statement. It locks these names until the end of the transaction, or fails at once.
-	Locks []string
-	// Uncommitted makes a Read see the changes of open transactions too.
-	Uncommitted bool
+	// Steps stands in for a statement that MySQL can't express as text. Only Selection and NamedLock build those.
+	Steps func(in Locker, each func(scan.Row) error) error
 }
 
-// Selection is for MySQL, where a statement that searches and locks would wait for each open transaction that it meets.
-// The store finds the rows without locks, and then locks them. Statement.Each gets these rows by id. Then Statement.Text,
-// unless it is empty, runs with some of their ids at a time as @locked.
-type Selection struct {
-	Table     string
-	Unindexed string // a condition that is always true, on a column in no index: see store/mysql/lock.go
-	Find      string // returns the ids; in a program's transaction it needs the condition @visible
-	Condition string // must still hold when a row is locked
-	Columns   string // for Statement.Each; the default is the id
-	Lock      RowLock
-}
+// Operation builds a statement from its arguments. A feature declares one instead of a text if some database needs more
+// than a text for it. Each database's file then chooses between Plain and a Selection, and callers needn't know which.
+type Operation func(args ...any) Statement
 
-// RowLock is how a Selection locks its rows.
-type RowLock int
-
-// The ways to lock rows.
-const (
-	SkipLocked RowLock = iota // leaves out the rows that other transactions have locked
-	AwaitLocked
-	ShareLock // waits too, but not for other locks of this kind
-)
-
-// Of returns the statement with a Selection, which can be nil.
-func (s Statement) Of(rows *Selection) Statement {
-	s.Rows = rows
-	return s
+// Plain returns the operation that runs a text.
+func Plain(text string) Operation {
+	return func(args ...any) Statement { return Exec(text, args...) }
 }
 
 // Exec returns a statement without rows.
@@ -134,19 +113,21 @@ func Exec(text string, args ...any) Statement { return Statement{Text: text, Arg
 
 // Query returns a statement that puts its rows into a slice.
 func Query[T any](into *[]T, read func(scan.Row, *T) error, text string, args ...any) Statement {
-	return Statement{
-		Text:  text,
-		Args:  args,
-		Reset: func() { *into = nil },
-		Each: func(r scan.Row) error {
-			var value T
-			if err := read(r, &value); err != nil {
-				return err
-			}
-			*into = append(*into, value)
-			return nil
-		},
+	return Collect(into, read, Exec(text, args...))
+}
+
+// Collect is Query for a statement that is already built.
+func Collect[T any](into *[]T, read func(scan.Row, *T) error, s Statement) Statement {
+	s.Reset = func() { *into = nil }
+	s.Each = func(r scan.Row) error {
+		var value T
+		if err := read(r, &value); err != nil {
+			return err
+		}
+		*into = append(*into, value)
+		return nil
 	}
+	return s
 }
 
 // Find reads the rows of one statement. what describes the call in errors.
@@ -199,25 +180,6 @@ func ReadProbes(probes ...Probe) []Statement {
 		return nil
 	}
 	return []Statement{{Text: "SELECT " + strings.Join(texts, ", "), Reset: func() {}, Each: each}}
-}
-
-// ReadLocked runs reads after a statement that tries to take a lock, and reports whether that has returned true. The
-// statement is empty for a database in which the transaction of db already excludes all other writers.
-func ReadLocked(ctx context.Context, db Tables, tryLock Statement, reads ...Statement) (locked bool, err error) {
-	if len(tryLock.Locks) > 0 {
-		if err := db.WriteAndLock(ctx, Statement{Locks: tryLock.Locks}); IsLocked(db, err) {
-			return false, nil
-		} else if err != nil {
-			return false, err
-		}
-	}
-	if tryLock.Text == "" {
-		return true, db.Read(ctx, reads...)
-	}
-	var answers []bool
-	lock := Query(&answers, scan.One, tryLock.Text, tryLock.Args...)
-	err = db.Planned().WriteAndLock(ctx, append([]Statement{lock}, reads...)...)
-	return err == nil && answers[0], err
 }
 
 // OrNull returns nil, which is NULL, for the zero value.
