@@ -18,7 +18,7 @@ import (
 	"github.com/waybill-go/waybill/internal/text/textfile"
 )
 
-// maxEventMiB is the largest value of --max-mib, because both stores refuse values of 1 GiB.
+// maxEventMiB is the largest value of --max-mib, because no store accepts a value of 1 GiB.
 const maxEventMiB = 1024
 
 type fireFlags struct {

@@ -61,7 +61,7 @@ func (b *backlogs) stores() map[string]store.Store {
 	return map[string]store.Store{"postgres": b.postgres, "sqlite": b.sqlite}
 }
 
-// rows are deliveries with the ids from first to last. The texts are SQL for both databases, in which i is the id.
+// rows are deliveries with the ids from first to last. The texts are SQL for PostgreSQL and SQLite, in which i is the id.
 type rows struct {
 	first, last                  int
 	receiver, target, err, claim string

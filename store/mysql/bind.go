@@ -68,6 +68,9 @@ func (d *database) fromNow(length time.Duration) expression {
 
 // bind returns the requests of a statement.
 func (d *database) bind(s sqldb.Statement) ([]request, error) {
+	if d.onlyWriter != 0 && !strings.Contains(s.Text, "@visible") {
+		return nil, fmt.Errorf("the statement %.60q would read other transactions' uncommitted rows: add the condition @visible", s.Text)
+	}
 	b := binder{db: d, values: s.Args, err: s.Err}
 	for text := s.Text; text != "" && b.err == nil; {
 		text = text[b.writePart(text):]

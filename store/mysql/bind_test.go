@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -38,4 +39,35 @@ func FuzzBind(f *testing.F) {
 			t.Errorf("the parameters are %q, want %q", requests[0].args, want)
 		}
 	})
+}
+
+func FuzzBindText(f *testing.F) {
+	for _, seed := range []string{"", "'", "@", "$", "@@", "$0 $2", "a;@v;", "waybill_event", "'' $1 'it''s'", "@now @visible"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		d := &database{shared: &shared{tablePrefix: "shop_"}}
+		literal := "' " + strings.ReplaceAll(text, "'", "") + "'"
+		requests, err := d.bind(sqldb.Exec(literal + " waybill_event"))
+		if err != nil || len(requests) != 1 || requests[0].text != literal+" shop_event" {
+			t.Errorf("the literal %q became %v, with the error %v", literal, requests, err)
+		}
+		requests, _ = d.bind(sqldb.Exec(strings.ReplaceAll(text, "?", ""), "data", named.Args{"v": []string{"a", "b"}}))
+		for _, r := range requests {
+			if strings.Count(r.text, "?") != len(r.args) {
+				t.Errorf("%q has the parameters %q", r.text, r.args)
+			}
+		}
+	})
+}
+
+func TestAReadOfOwnChangesNeedsTheConditionVisible(t *testing.T) {
+	own := &database{shared: &shared{}, onlyWriter: 7}
+	if _, err := own.bind(sqldb.Exec(`SELECT id FROM t`)); err == nil {
+		t.Error("the view accepts a statement that reads the uncommitted rows of others")
+	}
+	requests, err := own.bind(sqldb.Exec(`SELECT id FROM t WHERE @visible`))
+	if err != nil || requests[0].text != `SELECT id FROM t WHERE session_id = 7` {
+		t.Errorf("got %v and the error %v", requests, err)
+	}
 }

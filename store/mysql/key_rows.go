@@ -19,11 +19,14 @@ import (
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
-// These are the store.Key.Place of the rows that are neither a dedupe key nor a unique key.
+// These are the values of store.Key.Place. They are part of a key's digest, so all releases must agree on them.
 const (
 	namedLock       = -3 // see sqldb.NamedLock
 	turnsOfReceiver = -2
 	orderedKey      = -1
+	dedupeKey       = 0
+	firstUniqueKey  = 1
+	secondUniqueKey = 2
 )
 
 func digestOf(key store.Key) name {
@@ -32,7 +35,7 @@ func digestOf(key store.Key) name {
 }
 
 // lockOrder has the places of keys. A second unique key precedes the first, because FreeKey locks such a key alone.
-var lockOrder = []int{namedLock, orderedKey, 2, 0, 1}
+var lockOrder = []int{namedLock, orderedKey, secondUniqueKey, dedupeKey, firstUniqueKey}
 
 // keyTries limits the repeats of lockKeyRows. Each has a rare cause: a relay has just deleted a row, or two side
 // connections that insert the same rows have had a deadlock.

@@ -30,7 +30,7 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 		}
 		// The label of a task is random, so no other event can have it.
 		isLabel := func(key store.Key) bool {
-			return key.Place == 0 && stored.IsTaskLabel(key.Text) && strings.HasPrefix(plan.Event.Name, stored.OwnPrefix)
+			return key.Place == dedupeKey && stored.IsTaskLabel(key.Text) && strings.HasPrefix(plan.Event.Name, stored.OwnPrefix)
 		}
 		keys = append(keys, slices.DeleteFunc(added, isLabel)...)
 	}
@@ -50,7 +50,7 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 func uniqueKeys(texts [2]string) (keys []store.Key) {
 	for i, text := range texts {
 		if text != "" {
-			keys = append(keys, store.Key{Place: i + 1, Text: text})
+			keys = append(keys, store.Key{Place: firstUniqueKey + i, Text: text})
 		}
 	}
 	return keys
@@ -119,9 +119,9 @@ func eventsByKey(uses []use) map[store.Key]int64 {
 
 // usesSQL finds the rows with @keys, by store.Key.Place.
 var usesSQL = [...]string{
-	`SELECT dedupe_key, id, 0 FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key IN (@keys)`,
-	`SELECT unique_key_1, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_1) WHERE unique_key_1 IN (@keys)`,
-	`SELECT unique_key_2, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_2) WHERE unique_key_2 IN (@keys)`,
+	dedupeKey:       `SELECT dedupe_key, id, 0 FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key IN (@keys)`,
+	firstUniqueKey:  `SELECT unique_key_1, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_1) WHERE unique_key_1 IN (@keys)`,
+	secondUniqueKey: `SELECT unique_key_2, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_2) WHERE unique_key_2 IN (@keys)`,
 }
 
 // findUses returns the uses of keys in one view.
@@ -166,7 +166,7 @@ func (s *step) lockKeys(keys []store.Key, orRefuse bool) (map[store.Key]int64, e
 // findLastingUses returns the committed uses that no open transaction has removed.
 func (s *step) findLastingUses(keys []store.Key) ([]use, error) {
 	before, err := s.findUses(s.db.lookup(committed), keys)
-	if len(before) == 0 || before[0].key.Place == 0 {
+	if len(before) == 0 || before[0].key.Place == dedupeKey {
 		return before[:min(1, len(before))], err // only a prune frees a dedupe key
 	}
 	after, err := s.findUses(s.db.lookup(uncommitted), keys)
@@ -192,7 +192,7 @@ func (s *step) findCurrentUses(keys []store.Key, areNew bool) ([]use, error) {
 	if len(uses) > 0 {
 		var ids, second []int64
 		for _, u := range uses {
-			if ids = append(ids, u.delivery); u.key.Place == 2 {
+			if ids = append(ids, u.delivery); u.key.Place == secondUniqueKey {
 				second = append(second, u.delivery)
 			}
 		}
@@ -216,7 +216,7 @@ func describeKeys(keys []store.Key) string {
 // withFreeKeys returns those of the items that can become owed, because their unique keys are free. It locks the keys.
 // optional, unless it is nil, takes an item of which only the second key is in use, and returns it without that key.
 func withFreeKeys[T any](s *step, items []T, keysOf func(T) [2]string, optional func(T) T) (free []T, err error) {
-	keyAt := func(item T, i int) store.Key { return store.Key{Place: i + 1, Text: keysOf(item)[i]} }
+	keyAt := func(item T, i int) store.Key { return store.Key{Place: firstUniqueKey + i, Text: keysOf(item)[i]} }
 	var keys []store.Key
 	for _, item := range items {
 		keys = append(keys, uniqueKeys(keysOf(item))...)

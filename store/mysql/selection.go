@@ -35,6 +35,9 @@ func (s *step) LockRows(rows sqldb.Selection, args []any) (chunks []sqldb.Locked
 	for _, some := range args {
 		maps.Copy(of.args, some.(named.Args))
 	}
+	if rows.UnknownWriters {
+		of.args["visible"] = true
+	}
 	ids, err := searchIDs(s, rows.Find, of.args)
 	if err != nil {
 		return nil, err

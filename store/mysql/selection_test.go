@@ -106,6 +106,25 @@ func TestNoServiceWaitsForAProducer(t *testing.T) {
 	}
 }
 
+func TestSelectionsWorkInATransactionThatHasFired(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.subscribe(s.crm(waybill.Options{Subscribe: true}))
+		own, other := s.begin(), s.begin()
+		s.insertRows(nil, 1, goodRow)
+		for _, tx := range []*sql.Tx{own, other} {
+			s.fire(tx, order{})
+			s.insertRows(tx, 1, goodRow)
+		}
+		in := s.store.WithTx(waybill.FromSQL(own))
+		deleted, err := incoming.TableOf(in).Delete(s.ctx, incoming.Filter{})
+		s.must(err)
+		_, dropped, err := subscription.TableOf(in).End(s.ctx, "crm")
+		s.must(err)
+		s.equal("deleted rows and placeholders", []int{deleted, int(dropped)}, []int{2, 1})
+	})
+}
+
 func TestNoProducerWaitsForABatchOfRows(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {

@@ -48,7 +48,7 @@ func (d *database) lookup(v view) *database {
 func (d *database) hasSnapshot() bool { return d.bound != nil && d.bound.programs }
 
 // ownChanges returns the view in which the condition @visible selects the rows that the transaction has written. It returns
-// nil if there are none.
+// nil if there are none. The view refuses a statement without that condition.
 func (d *database) ownChanges(in func(view) *database) *database {
 	if !d.hasSnapshot() || !d.bound.writer.hasWritten.Load() {
 		return nil

@@ -65,7 +65,8 @@ DELETE waybill_batch_member FROM waybill_batch_member FORCE INDEX (by_batch)
 		mysqlUpdate + `cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL, session_id = @writer` + mysqlLocked),
 
 	membersAmong: `SELECT event_id FROM waybill_batch_member FORCE INDEX (by_event) WHERE event_id IN (@events)`,
-	deleteEnded: mysqlSelection(`SELECT id FROM `+mysqlByEnd+` WHERE ended_at < @now - @keep ORDER BY ended_at LIMIT 5000`,
+	deleteEnded: mysqlSelection(
+		`SELECT id FROM `+mysqlByEnd+` WHERE ended_at < @now - @keep AND @visible ORDER BY ended_at LIMIT 5000`,
 		`true`, sqldb.SkipLocked).Change(`DELETE waybill_batch FROM waybill_batch FORCE INDEX (PRIMARY)` + mysqlLocked),
 }
 

@@ -38,7 +38,8 @@ SELECT id, CAST(LEFT(name, 2001) AS BINARY), CAST(LEFT(payload, 2001) AS BINARY)
 }
 
 var mysqlFiltered = sqldb.Selection{
-	Table: "waybill_incoming", Unindexed: mysqlUnindexed, Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected,
+	Table: "waybill_incoming", Unindexed: mysqlUnindexed, UnknownWriters: true,
+	Find: `SELECT id` + mysqlSelected, Condition: mysqlIsSelected,
 }
 
 const (
@@ -48,7 +49,8 @@ const (
 
 	mysqlIsSelected = `(@failed = false OR retry_at IS NOT NULL)`
 	mysqlSelected   = `
-  FROM waybill_incoming WHERE id > @after AND (@all_ids OR id IN (@ids)) AND ` + mysqlIsSelected + ` ORDER BY id LIMIT @limit`
+  FROM waybill_incoming
+ WHERE @visible AND id > @after AND (@all_ids OR id IN (@ids)) AND ` + mysqlIsSelected + ` ORDER BY id LIMIT @limit`
 
 	mysqlSize = `(length(name) + length(payload) + COALESCE(length(headers), 0)
        + COALESCE(length(dedupe_key), 0) + COALESCE(length(correlation_id), 0))`
@@ -63,12 +65,12 @@ func mysqlBatch(condition, order string) sqldb.Operation {
 		return `IF(` + mysqlSize + ` <= @largest, CAST(` + column + ` AS BINARY), NULL), `
 	}
 	return sqldb.Selection{
-		Table: "waybill_incoming", Unindexed: mysqlUnindexed,
+		Table: "waybill_incoming", Unindexed: mysqlUnindexed, UnknownWriters: true,
 		Find: `
 SELECT id FROM (
        SELECT id, size, sum(size) OVER (ORDER BY ` + order + `) AS total FROM (
               SELECT id, retry_at, ` + mysqlSize + ` AS size` + mysqlByRetry + condition + `
-                 AND (id IN (@except)) IS NOT TRUE ORDER BY ` + order + ` LIMIT @limit) AS candidates) AS sized
+                 AND @visible AND (id IN (@except)) IS NOT TRUE ORDER BY ` + order + ` LIMIT @limit) AS candidates) AS sized
  WHERE total - size < @bytes`,
 		Condition: condition,
 	}.Read(`id, ` + bytes(`name`) + bytes(`payload`) + `version, ` + bytes(`headers`) + bytes(`dedupe_key`) +

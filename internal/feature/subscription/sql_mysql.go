@@ -73,7 +73,7 @@ func mysqlSelection(condition, ofOthers string) sqldb.Selection {
 	condition = `status = 'pending' AND ` + condition
 	return sqldb.Selection{
 		Table: "waybill_delivery", Unindexed: mysqlUnindexed,
-		Find: `SELECT id FROM ` + mysqlDueIndex + ` WHERE ` + condition + ofOthers, Condition: condition,
+		Find: `SELECT id FROM ` + mysqlDueIndex + ` WHERE @visible AND ` + condition + ofOthers, Condition: condition,
 	}
 }
 

@@ -1,6 +1,10 @@
 package sqldb
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+import (
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+)
 
 // Selection builds MySQL's form of an operation that searches for rows and locks them. As a single statement, that would
 // wait for every open transaction whose rows it passes. So the store first finds the rows without locks, and then locks
@@ -8,9 +12,12 @@ import "github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 type Selection struct {
 	Table     string
 	Unindexed string // a condition that is always true, on a column in no index: see store/mysql/lock.go
-	Find      string // returns the ids; in a program's transaction it needs the condition @visible
+	Find      string // returns the ids, and must have the condition @visible: see store/mysql/view.go
 	Condition string // must still hold when a row is locked
 	Lock      RowLock
+	// UnknownWriters is for a table without the column session_id. There @visible selects the uncommitted rows of all
+	// transactions, and only SkipLocked leaves out those of others.
+	UnknownWriters bool
 }
 
 // RowLock is how a Selection locks its rows.
@@ -39,7 +46,11 @@ func (s Selection) Change(text string) Operation {
 	})
 }
 
+// operation runs at startup, so a forgotten condition fails every test and not a rare call.
 func (s Selection) operation(use func(LockedRows, func(scan.Row) error)) Operation {
+	if !strings.Contains(s.Find, "@visible") {
+		panic("add the condition @visible to the selection " + s.Find)
+	}
 	return func(args ...any) Statement {
 		return Statement{Args: args, Steps: func(in Locker, each func(scan.Row) error) error {
 			chunks, err := in.LockRows(s, args)

@@ -24,7 +24,7 @@ type Dialect struct {
 	statements sync.Map // *statement, by the text with names
 }
 
-// The dialects of the two stores.
+// The dialects with numbered parameters. The MySQL store binds names itself.
 var (
 	Postgres = &Dialect{prefix: "$"}
 	SQLite   = &Dialect{prefix: "?"}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Fills both stores with the code of an old commit, and dumps them into the folder of its format.
+# Fills the stores with the code of an old commit, and dumps them into the folder of its format.
 # The files after the commit are the program. It needs the servers of `make services`, pg_dump and sqlite3.
 #
 #   ./record.sh format1 e0858d5 format1/main.go

@@ -1,4 +1,4 @@
-// This program fills both stores with the code of commit e0858d5. record.sh runs it.
+// This program fills PostgreSQL and SQLite with the code of commit e0858d5. record.sh runs it.
 package main
 
 import (

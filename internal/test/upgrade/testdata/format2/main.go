@@ -1,4 +1,4 @@
-// This program fills both stores with the code of commit 95ea729, or of a later one. record.sh runs it.
+// This program fills PostgreSQL and SQLite with the code of commit 95ea729, or of a later one. record.sh runs it.
 package main
 
 import (
