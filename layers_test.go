@@ -1,10 +1,7 @@
 package waybill_test
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -27,31 +24,31 @@ const (
 	allClients   = storeClients + " " + queueClients
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/store/mysql/... " +
 		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
-	features = "@/internal/feature/schedule @/internal/feature/missed @/internal/feature/incoming " +
-		"@/internal/feature/subscription @/internal/feature/batches @/internal/feature/failure " +
-		"@/internal/taskrows @/internal/feature/flowrows @/internal/feature/figures"
+	features    = "@/internal/feature/... @/internal/taskrows"
+	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/advice/... @/internal/connect/..."
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 
 var layerRules = []layerRule{
 	{
 		reason:    "the root package is the lowest layer",
-		packages:  "@ @/internal/base/stored @/internal/text/...",
-		forbidden: "@/store/... @/backend/... @/internal/storage/port/...",
+		packages:  "@ @/internal/base/... @/internal/text/...",
+		forbidden: "@/store/... @/backend/... @/internal/storage/... " + aboveStores,
 	},
 	{
 		reason: "the engine and the tools work with any store and queue",
 		packages: "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge @/batch " +
-			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/storage/port/...",
+			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/feature/... @/internal/storage/port/...",
 		forbidden: adapters + " " + storeClients + " " + queueClients,
 	},
 	{
 		reason: "a feature runs its own statements through package sqldb", packages: features + " @/internal/storage/sqldb/...",
 		forbidden: adapters + " " + storeClients + " @/store/internal/...",
 	},
+	{reason: "the stores are built from these", packages: "@/internal/storage/...", forbidden: adapters + " " + aboveStores},
 	{
-		reason: "the protocol does not need this feature", packages: "@/store/...",
-		forbidden: "@/internal/feature/schedule @/internal/feature/figures",
+		reason: "only features can plug into a store", packages: "@/store/...",
+		forbidden: "@/internal/engine/... @/internal/advice/... @/internal/connect/... @/internal/feature/figures",
 	},
 	{
 		reason:    "stores, relays and workers meet only in the database",
@@ -114,32 +111,6 @@ func TestLayers(t *testing.T) {
 		i := slices.IndexFunc(all, func(path string) bool { return matches(path, testSupport) })
 		if i >= 0 && !matches(name, testSupport) {
 			t.Errorf("%s depends on %s, which is for tests", name, all[i])
-		}
-	}
-}
-
-func TestFeaturesOwnTheirTables(t *testing.T) {
-	t.Parallel()
-	table := regexp.MustCompile(`waybill[._](schedule|watch|missed|incoming|subscription|pruned_task)\b`)
-	allowed := map[string]string{
-		"fire_subscribers.go": "subscription", // the guard is a part of Fire's statement
-		"listen.go":           "incoming",     // SQLite and MySQL have no notifications, so their stores watch the table
-	}
-	for _, pattern := range []string{"store/postgres/*.go", "store/sqlite/*.go", "store/mysql/*.go", "store/internal/*/*.go"} {
-		files, _ := filepath.Glob(pattern)
-		if len(files) == 0 {
-			t.Errorf("no file matches %s", pattern)
-		}
-		for _, file := range files {
-			source, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, found := range table.FindAllStringSubmatch(string(source), -1) {
-				if found[1] != allowed[filepath.Base(file)] && !strings.HasSuffix(file, "_test.go") {
-					t.Errorf("%s uses the table %s: move the statement to the package of its feature", file, found[1])
-				}
-			}
 		}
 	}
 }

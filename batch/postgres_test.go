@@ -12,6 +12,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -242,6 +244,6 @@ func TestRunningProgramNoticesTheMigrationAndPollsNoMore(t *testing.T) {
 		b.after(4*time.Second, "a 0/0/0")
 		stop()
 		b.equal("statements of a poll", poll(), withoutBatches)
-		b.equal("work after the end", must(port.Of(st).FindWork(ctx))(b).OpenBatches, false)
+		b.equal("work after the end", plug.Found[batches.Work](must(port.Of(st).FindWork(ctx))(b)).AnyOpen, false)
 	})
 }

@@ -69,7 +69,7 @@ func (r *Relay) readLane(ctx context.Context) error {
 		r.window.Lane(time.Now(), lane)
 		r.countForeign(ctx, lane)
 	}
-	r.services.notice(lane, read.work)
+	r.services.Notice(lane, read.work)
 	return nil
 }
 

@@ -34,6 +34,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/window"
+	"github.com/waybill-go/waybill/internal/feature"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
@@ -99,7 +100,7 @@ type Relay struct {
 	lease  time.Duration // of a message in the queue
 	log    *slog.Logger
 
-	services services // new for each Run and Once
+	services feature.Services // new for each Run and Once
 
 	// Only the loop uses these.
 	lane          laneState
@@ -231,20 +232,19 @@ func (r *Relay) ID() string { return r.id }
 func (r *Relay) Run(ctx context.Context) error {
 	defer r.log.Info("relay stopped")
 	ctx = tracing.Detach(ctx)
-	r.services = newServices(r.config, r.id, r.notified)
-	r.services.planner.Subscribe(ctx)
+	r.services = r.newServices()
+	r.services.Start(ctx)
 
-	describe := func() store.Process { return r.services.describe(r.process()) }
-	stopHeartbeat := heartbeat.Start(r.store, r.log, describe, &r.tally)
+	stopHeartbeat := heartbeat.Start(r.store, r.log, r.processWithServices, &r.tally)
 	defer stopHeartbeat()
 
 	stopWatching := r.watch(ctx)
 	defer stopWatching()
 
 	if r.config.Passes > 0 {
-		r.services.createDue(ctx)
+		r.services.CreateDue(ctx)
 	}
-	stopServices := r.services.start(ctx)
+	stopServices := startAll(ctx, r.services.Run)
 	defer stopServices()
 
 	r.log.Info("relay started", "queue", r.queue.name)
@@ -256,13 +256,13 @@ func (r *Relay) Run(ctx context.Context) error {
 // Once fires due schedules, incoming rows and the events that follow batches. It then moves at most limit due rows (0 is
 // all), returns how many, and deletes old events. It is for cron jobs and tests. It must not be called during Run.
 func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
-	r.services = newServices(r.config, r.id, r.notified)
-	r.services.createDue(ctx)
+	r.services = r.newServices()
+	r.services.CreateDue(ctx)
 	before := r.enqueued
 	finished, err := r.pollAll(ctx, limit)
 	r.events.running.Wait()
 	if finished {
-		r.services.cleanUp(ctx)
+		r.cleanUp(ctx)
 	}
 	return r.enqueued - before, err
 }

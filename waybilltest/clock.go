@@ -10,7 +10,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
-	"github.com/waybill-go/waybill/internal/feature/schedule"
+	"github.com/waybill-go/waybill/internal/feature"
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -109,7 +110,8 @@ func hasFlow(st store.Store) bool {
 // fireSchedules fires what is due. Only Advance moves the time of schedules, so a slow test fires no more.
 func (c *clock) fireSchedules(t testing.TB, st store.Store) {
 	t.Helper()
-	if err := schedule.FireAt(t.Context(), st, newLogger(t), c.began.Add(time.Duration(c.ahead.Load()))); err != nil {
+	services := feature.NewServices(plug.Relay{Store: st, Log: newLogger(t)})
+	if err := services.Advance(t.Context(), c.began.Add(time.Duration(c.ahead.Load()))); err != nil {
 		t.Fatalf("advance: %v", err)
 	}
 }

@@ -10,7 +10,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
-	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/feature"
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -34,6 +35,7 @@ func Deliver(t testing.TB, st store.Store) Delivered {
 	defer cancel()
 	d := deliverer{store: quiet{st}, clock: clockOf(t, st), logger: newLogger(t)}
 	d.served = testhook.Of(st).Served
+	d.services = feature.NewServices(plug.Relay{Store: d.store, Log: d.logger})
 	for {
 		row, err := d.next(ctx)
 		if err == nil && row == nil {
@@ -58,6 +60,7 @@ type deliverer struct {
 	clock     *clock
 	logger    *slog.Logger
 	served    map[string]testhook.Run // by lane
+	services  feature.Services
 	delivered Delivered
 }
 
@@ -66,7 +69,7 @@ func (d *deliverer) next(ctx context.Context) (*store.Claimed, error) {
 	if row, err := d.claim(ctx); row != nil || err != nil {
 		return row, err
 	}
-	if err := batches.NewEnder(d.store, d.logger).Look(ctx); err != nil {
+	if err := d.services.Deliver(ctx); err != nil {
 		return nil, err
 	}
 	// The test may have set a target's DueAt to time.Now, which the stopped clock has not reached.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/feature"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -23,7 +24,6 @@ type grants map[string]string
 var (
 	relayGrants = grants{
 		"delivery": "SELECT UPDATE", "pause": "SELECT", "event": "SELECT", "history": "SELECT",
-		"incoming": "SELECT", "batch": "SELECT",
 		"flow": "SELECT INSERT UPDATE", "flow_key": "SELECT INSERT UPDATE DELETE", "flow_note": "SELECT INSERT DELETE",
 		"key": "SELECT INSERT DELETE",
 	}
@@ -49,6 +49,11 @@ func (d *database) neededGrants(role ready.Role) map[string][]string {
 	}
 	addIf(role.Has(ready.Worker), workerGrants)
 	addIf(role.Has(ready.Relay), relayGrants)
+	for _, f := range feature.All {
+		for _, table := range f.PollGrants {
+			addIf(role.Has(ready.Relay), grants{table: "SELECT"})
+		}
+	}
 	for _, receiver := range d.registry.Receivers("") {
 		addIf(role.Has(ready.Relay) && receiver.Subscribe, subscribeGrants)
 		addIf(role.Has(ready.Relay) && flow.Declared(receiver).Latest, latestGrants)

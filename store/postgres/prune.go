@@ -7,12 +7,11 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/batches"
-	"github.com/waybill-go/waybill/internal/feature/missed"
+	"github.com/waybill-go/waybill/internal/feature"
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
-	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -66,7 +65,7 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	if batch.Large != 0 {
 		ids = append(ids, batch.Large)
 	}
-	if err := missed.CheckBeforePrune(ctx, o, ids); err != nil {
+	if err := feature.BeforePrune(ctx, o, ids); err != nil {
 		return pruned, err
 	}
 	lock := o.endAbandoned()
@@ -84,10 +83,10 @@ func (o *operations) prune(ctx context.Context, request store.PruneRequest) (pru
 	if err != nil {
 		return pruned, err
 	}
-	if err := taskrows.RecordPruned(ctx, o, o, batch.Whole); err != nil {
+	if err := feature.Prune(ctx, plug.Prune{DB: o, Tx: o, Events: batch.Whole, Keep: request.Keep}); err != nil {
 		return pruned, err
 	}
-	if err := o.Write(ctx, append(pruneStatements(batch), batches.Prune(o, request.Keep)...)...); err != nil {
+	if err := o.Write(ctx, pruneStatements(batch)...); err != nil {
 		return pruned, fmt.Errorf("delete up to %d events: %w", len(locked), err)
 	}
 	return batch.Pruned, nil
@@ -113,7 +112,7 @@ func (o *operations) planPrune(
 		"blocking": blocking,
 	})
 	if err == nil {
-		err = rows.KeepMembers(ctx, o, o, events)
+		err = rows.KeepNeeded(ctx, plug.Prune{DB: o, Tx: o, Keep: request.Keep}, events)
 	}
 	if err != nil {
 		return rows.PruneBatch{}, err

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -23,28 +22,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 )
-
-// grant says whether the role could read table batch at the last poll.
-type grant struct{ readable atomic.Bool }
-
-// Poll returns what a relay's poll reads for Ender.Notice. A missing grant must not fail the poll. So the first poll,
-// and each one after a failure, asks for the grant instead, and lets the Ender look.
-func Poll(db sqldb.Tables, open *bool) []sqldb.Probe {
-	if !feature.Knows(db, "batch") {
-		return nil
-	}
-	sql, readable := feature.SQL(db), &sqldb.Remembered[grant](db).readable
-	if sql.mayRead != "" && !readable.Swap(false) {
-		return []sqldb.Probe{{Text: sql.mayRead, Set: func(answer int64) {
-			readable.Store(answer == 1)
-			*open = answer == 1
-		}}}
-	}
-	return []sqldb.Probe{{Text: sql.anyOpen, Set: func(answer int64) {
-		readable.Store(true)
-		*open = answer == 1
-	}}}
-}
 
 const (
 	// lookGap is the shortest time between two looks, because the relay of each lane reports its poll.

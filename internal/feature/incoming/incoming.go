@@ -25,7 +25,6 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/perstore"
-	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -62,11 +61,11 @@ func (f *Firer) Fires() bool {
 }
 
 // Notice makes Run look at the rows, if a poll has found some. It does not block.
-func (f *Firer) Notice(work port.Work) {
-	if work.IncomingRetry {
+func (f *Firer) Notice(work Work) {
+	if work.RetryDue {
 		f.retryDue.Store(true)
 	}
-	if work.Incoming || work.IncomingRetry {
+	if work.Waiting || work.RetryDue {
 		f.noticed.Send()
 	}
 }
@@ -94,7 +93,7 @@ func (f *Firer) Run(ctx context.Context) {
 		leader.CompareAndSwap(nil, f)
 		retry := f.retryDue.Swap(false)
 		if other := leader.Load(); other != f && other != nil {
-			other.Notice(port.Work{Incoming: true, IncomingRetry: retry})
+			other.Notice(Work{Waiting: true, RetryDue: retry})
 			continue
 		}
 		began := time.Now()

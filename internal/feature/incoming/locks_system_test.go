@@ -149,7 +149,7 @@ func TestPollSkipsDeadRowsBesideAnOldSnapshot(t *testing.T) {
 	}
 	poll.Until(t, "a poll that reads no dead entries", func() bool { return entriesRead() == 0 })
 	b.insert("a1")
-	if !b.findWork(b.store).Incoming {
+	if !b.findWork(b.store).Waiting {
 		t.Error("the poll misses a new row")
 	}
 }

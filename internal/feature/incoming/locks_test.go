@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -89,11 +90,11 @@ func TestRowThatCommitsLateKeepsItsPlace(t *testing.T) {
 	})
 }
 
-func (b *testBundle) findWork(st store.Store) port.Work {
+func (b *testBundle) findWork(st store.Store) incoming.Work {
 	b.Helper()
 	_, work, err := port.Of(st).Poll(b.Context(), []string{waybill.DefaultLane})
 	b.check(err)
-	return work
+	return plug.Found[incoming.Work](work)
 }
 
 func TestGrants(t *testing.T) {

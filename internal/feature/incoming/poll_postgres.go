@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -15,8 +16,8 @@ type grant struct {
 }
 
 // pollPostgres reports work if it cannot look yet, so that the Firer looks. That also logs a missing grant, once.
-func pollPostgres(db sqldb.Tables, text string, waiting, retryDue *bool) []sqldb.Statement {
-	grant, position := sqldb.Remembered[grant](db), sqldb.Remembered[position](db)
+func pollPostgres(p *plug.Poll, text string, work *Work) {
+	grant, position := sqldb.Remembered[grant](p.DB), sqldb.Remembered[position](p.DB)
 	known := grant.readable.Load()
 	scanGrant := func(r scan.Row) error {
 		var readable bool
@@ -24,27 +25,27 @@ func pollPostgres(db sqldb.Tables, text string, waiting, retryDue *bool) []sqldb
 			return err
 		}
 		grant.readable.Store(&readable)
-		*waiting = known == nil || *known != readable
+		work.Waiting = known == nil || *known != readable
 		return nil
 	}
-	statements := []sqldb.Statement{{Text: postgresMayRead, Reset: func() {}, Each: scanGrant}}
+	p.Statements = append(p.Statements, sqldb.Statement{Text: postgresMayRead, Reset: func() {}, Each: scanGrant})
 	if known == nil || !*known {
-		return statements
+		return
 	}
 	scanRows := func(r scan.Row) error {
 		var found polled
 		err := r.Scan(&found.first.id, scan.Time(&found.first.retryAt),
-			&found.drawn, &found.nextTransaction, &found.oldestOpen, retryDue)
+			&found.drawn, &found.nextTransaction, &found.oldestOpen, &work.RetryDue)
 		if err != nil {
 			return err
 		}
-		*waiting = found.first.id != none
+		work.Waiting = found.first.id != none
 		position.endPoll(found)
 		return nil
 	}
 	from := position.beginPoll(time.Now())
 	args := named.Args{"from_id": from.id, "from_time": from.retryAt, "none": none}
-	return append(statements, sqldb.Statement{Text: text, Args: []any{args}, Reset: func() {}, Each: scanRows})
+	p.Statements = append(p.Statements, sqldb.Statement{Text: text, Args: []any{args}, Reset: func() {}, Each: scanRows})
 }
 
 // postgresWaitingFrom returns the parameter with which statements read waiting rows from the position on.

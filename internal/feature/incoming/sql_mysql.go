@@ -1,6 +1,7 @@
 package incoming
 
 import (
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
@@ -8,8 +9,12 @@ func init() { feature.Add(sqldb.MySQL, &mysql) }
 
 // No trigger sets a retry_at here, so a row has failed if it has one.
 var mysql = statements{
-	probeWaiting: `SELECT 1` + mysqlByRetry + `retry_at IS NULL LIMIT 1`,
-	probeFailed:  `SELECT 1` + mysqlByRetry + `retry_at <= @now LIMIT 1`,
+	// These are probes, because the store's watch already sends most of the statements of an idle process.
+	poll: func(p *plug.Poll, work *Work) {
+		p.Probes = append(p.Probes,
+			sqldb.Probe{Text: `SELECT 1` + mysqlByRetry + `retry_at IS NULL LIMIT 1`, Set: func(int64) { work.Waiting = true }},
+			sqldb.Probe{Text: `SELECT 1` + mysqlByRetry + `retry_at <= @now LIMIT 1`, Set: func(int64) { work.RetryDue = true }})
+	},
 
 	lock:        sqldb.NamedLock("incoming"),
 	waitingFrom: fromTheStart,

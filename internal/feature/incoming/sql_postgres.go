@@ -1,6 +1,9 @@
 package incoming
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
+import (
+	"github.com/waybill-go/waybill/internal/feature/plug"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+)
 
 func init() {
 	postgres := postgresStatements(isWaiting, `(due_at)`)
@@ -35,9 +38,7 @@ SELECT COALESCE((SELECT LEAST(id, @none::bigint - 1) FROM waybill.incoming WHERE
               WHERE retry_at >= @from_time::timestamptz AND retry_at <= now() ORDER BY retry_at LIMIT 1) AS failed ON true`
 
 	return &statements{
-		poll: func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
-			return pollPostgres(db, poll, waiting, retryDue)
-		},
+		poll:        func(p *plug.Poll, work *Work) { pollPostgres(p, poll, work) },
 		lock:        sqldb.AdvisoryLock(postgresLock),
 		waitingFrom: postgresWaitingFrom,
 		failedFrom:  postgresFailedFrom,

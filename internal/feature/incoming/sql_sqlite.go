@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
@@ -57,9 +58,9 @@ UPDATE sqlite_sequence SET seq = (SELECT COALESCE(max(id), 0) FROM waybill_incom
 	},
 }
 
-func pollSQLite(_ sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
-	each := func(r scan.Row) error { return r.Scan(waiting, retryDue) }
-	return []sqldb.Statement{{Text: sqlitePoll, Reset: func() {}, Each: each}}
+func pollSQLite(p *plug.Poll, work *Work) {
+	each := func(r scan.Row) error { return r.Scan(&work.Waiting, &work.RetryDue) }
+	p.Statements = append(p.Statements, sqldb.Statement{Text: sqlitePoll, Reset: func() {}, Each: each})
 }
 
 var sqlitePoll = `

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -35,9 +36,7 @@ func TableOf(st store.Store) Table {
 
 // statements are the texts for one database.
 type statements struct {
-	poll func(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement `sql:"optional"` // see Poll
-	// These replace poll. They return a row if there is work: see Probes.
-	probeWaiting, probeFailed string `sql:"optional"`
+	poll func(p *plug.Poll, work *Work) // adds the reads that fill in work
 
 	// lock lets one transaction at a time fire rows, because two could change the order of a key.
 	lock sqldb.Lock
@@ -88,26 +87,6 @@ func sqlOf(db sqldb.Tables) *statements {
 }
 
 func (t Table) exists(ctx context.Context) (bool, error) { return feature.Has(ctx, t.db, "incoming") }
-
-// Poll returns the statements of a relay's poll, for Firer.Notice. They find out whether rows wait, and whether failed
-// rows are due again.
-func Poll(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Statement {
-	if !feature.Knows(db, "incoming") || sqlOf(db).poll == nil {
-		return nil
-	}
-	return sqlOf(db).poll(db, waiting, retryDue)
-}
-
-// Probes replaces Poll for MySQL, where the watch already sends most of the statements of an idle process.
-func Probes(db sqldb.Tables, waiting, retryDue *bool) []sqldb.Probe {
-	if feature.SQL(db).probeWaiting == "" {
-		return nil
-	}
-	return []sqldb.Probe{
-		{Text: sqlOf(db).probeWaiting, Set: func(int64) { *waiting = true }},
-		{Text: sqlOf(db).probeFailed, Set: func(int64) { *retryDue = true }},
-	}
-}
 
 // Lock begins the work of a transaction that fires rows. It returns no rows while another transaction does that.
 // Until settle, a statement fails instead of waiting for a lock. In PostgreSQL, a deadlock remains possible only if the

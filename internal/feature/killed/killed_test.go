@@ -1,4 +1,4 @@
-package killed
+package killed_test
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/killed"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -61,8 +62,8 @@ func setup(t *testing.T) *testBundle {
 	b.claimNew("relay")
 	b.take("victim")
 
-	w := New(b.store, slog.New(slog.DiscardHandler))
-	w.driver = b
+	w := killed.New(b.store, slog.New(slog.DiscardHandler))
+	w.SetDriver(b)
 	var running sync.WaitGroup
 	running.Go(func() { w.Run(t.Context()) })
 	running.Go(func() { // the polls of a relay

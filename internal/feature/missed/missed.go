@@ -60,7 +60,7 @@ func New(st store.Store, log *slog.Logger) *Checker {
 	}
 }
 
-// Notice takes port.Work.NextEvent from a relay's poll, so that an idle Checker needs no poll of its own.
+// Notice takes Work.NextEvent from a relay's poll, so that an idle Checker needs no poll of its own.
 func (c *Checker) Notice(nextEvent int64) {
 	if c.noticed.Swap(nextEvent) != nextEvent {
 		c.signal.Send()

@@ -244,11 +244,3 @@ func (t *Table) delete(ctx context.Context, receiver string, kind Kind, events [
 	}
 	return nil
 }
-
-// Poll returns what a relay's poll reads for Checker.Notice: the id of the next event.
-func Poll(db sqldb.Tables, nextEvent *int64) []sqldb.Probe {
-	if !feature.Knows(db, "missed") {
-		return nil
-	}
-	return []sqldb.Probe{{Text: feature.SQL(db).Poll, Set: func(newest int64) { *nextEvent = newest + 1 }}}
-}

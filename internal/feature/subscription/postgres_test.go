@@ -13,6 +13,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/plug"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -211,6 +213,6 @@ func TestPollSkipsPlannedPlaceholdersBesideAnOldSnapshot(t *testing.T) {
 		})
 		b.fire("a")
 		_, work := look()
-		b.equal("subscribers with placeholders", work.Placeholders, []string{"crm"})
+		b.equal("subscribers with placeholders", plug.Found[subscription.Work](work).Receivers, []string{"crm"})
 	})
 }

@@ -86,20 +86,6 @@ func (t Table) exists(ctx context.Context) (bool, error) {
 // isKnownToExist is exists without asking the database.
 func (t Table) isKnownToExist() bool { return feature.Knows(t.db, "subscription") }
 
-// Poll returns the statements of a relay's poll that find the receivers with placeholders to plan, for Planner.Notice.
-func Poll(db sqldb.Tables, reg *waybill.Registry, found *[]string) []sqldb.Statement {
-	var receivers []string
-	for _, receiver := range reg.Receivers("") {
-		if Plans(receiver) {
-			receivers = append(receivers, stored.PlaceholderReceiver(receiver.Key))
-		}
-	}
-	if len(receivers) == 0 || !feature.Knows(db, "subscription") {
-		return nil
-	}
-	return []sqldb.Statement{feature.SQL(db).poll(db, reg, receivers, found)}
-}
-
 // plannedFor returns the current key of the receiver that plans a placeholder.
 func plannedFor(reg *waybill.Registry, placeholderReceiver string) string {
 	subscriber, _ := stored.Subscriber(placeholderReceiver)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/missed"
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/stores"
@@ -37,7 +39,7 @@ func TestPollFindsWorkWithoutBypassingAWrapper(t *testing.T) {
 		wrapper := &countsLanes{Store: st}
 		for _, st := range []store.Store{st, wrapper} {
 			lanes, work, err := port.Of(st).Poll(t.Context(), []string{waybill.DefaultLane})
-			if err != nil || len(lanes) != 1 || !slices.Equal(work.ScheduleRuns, []string{"tick"}) || work.NextEvent != 1 {
+			if err != nil || len(lanes) != 1 || !slices.Equal(schedule.RequestedRuns(work), []string{"tick"}) || plug.Found[missed.Work](work).NextEvent != 1 {
 				t.Errorf("%T: got %v, %+v, %v, want one lane, the schedule and the first id", st, lanes, work, err)
 			}
 		}

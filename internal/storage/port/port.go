@@ -136,18 +136,10 @@ func (p Port) Conceal(ctx context.Context, result any) error {
 	return nil
 }
 
-// Work is what a poll has found for the services. A store without such tables leaves it empty.
+// Work is what a poll has found for the services. It is empty for a store that a program has written itself.
 type Work struct {
-	Incoming      bool // incoming rows wait
-	IncomingRetry bool // incoming rows that have failed are due again
-
-	Placeholders []string // the subscribers of this program for which events wait to be planned
-
-	ScheduleRuns []string // the schedules that operators want to run now
-
-	OpenBatches bool
-
-	NextEvent int64 // the id that the next event will get
+	Pauses   []store.Pause // rows of table pause, which also has the commands for schedules
+	Findings []any         // what the reads of each feature have found; plug.Found picks one
 }
 
 // Disconnecter is a receiver's transaction whose Rollback is not safe for concurrent use.

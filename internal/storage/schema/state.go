@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -95,18 +96,28 @@ func requireAll(required, found []string) error {
 // column is an indexed column that holds ids.
 type column struct{ table, name string }
 
-// sequences lists where the ids of each table occur. A new id must be above all of them. A producer can choose the id
-// of an incoming row. So that table comes last and stops no start, and its repair ignores huge ids.
-var sequences = []struct {
+// sequence says where the ids of a table occur. A new id must be above all of them.
+type sequence struct {
 	table string
 	uses  []column
-}{
-	{"event", []column{{"event", "id"}, {"delivery", "event_id"}, {"history", "event_id"}}},
-	{"delivery", []column{{"delivery", "id"}, {"history", "delivery_id"}}},
-	{"history", []column{{"history", "id"}}},
-	{"batch", []column{{"batch", "id"}}},
-	{"incoming", []column{{"incoming", "id"}}},
 }
+
+var tableWithIDs = regexp.MustCompile(`(?m)^CREATE TABLE (?:IF NOT EXISTS )?waybill\.(\w+) \(\n +id .* AS IDENTITY`)
+
+// sequences has every table that numbers its rows. A producer can choose the id of an incoming row, so that table comes
+// last and doesn't keep a program from starting, and its repair ignores huge ids.
+var sequences = func() (all []sequence) {
+	elsewhere := map[string][]column{
+		"event":    {{"delivery", "event_id"}, {"history", "event_id"}},
+		"delivery": {{"history", "delivery_id"}},
+	}
+	for _, found := range tableWithIDs.FindAllStringSubmatch(Script(Postgres("waybill").Steps(0)), -1) {
+		if table := found[1]; table != "incoming" {
+			all = append(all, sequence{table, append([]column{{table, "id"}}, elsewhere[table]...)})
+		}
+	}
+	return append(all, sequence{"incoming", []column{{"incoming", "id"}}})
+}()
 
 func sequenceBehind(table string) string {
 	return "the sequence of table " + table + " is behind the ids that are in use"

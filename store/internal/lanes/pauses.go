@@ -54,14 +54,3 @@ func PauseFor(reg *waybill.Registry, rows []store.Pause, request store.PauseRequ
 	}
 	return store.Pause{}, false
 }
-
-// ScheduleRuns returns the schedules with an open request for a run.
-func ScheduleRuns(rows []store.Pause) (names []string) {
-	for _, row := range rows {
-		command, name, isCommand := stored.CommandOf(row.Lane, row.Receiver)
-		if isCommand && command == stored.ScheduleRun && row.Until.IsZero() {
-			names = append(names, name)
-		}
-	}
-	return names
-}

@@ -11,10 +11,10 @@
 // The comment of each function names the parameters of its statements. Package scan has the order of
 // their columns.
 //
-// # A third store
+// # Another store
 //
-// The stores have the same file names for the same jobs. A third store copies those of the one that is
-// more like its database, and writes three things:
+// The stores have the same file names for the same jobs. A new store copies those of the one that is
+// most like its database, and writes three things:
 //
 //   - Its connections and transactions: sqldb.Tables, and Transaction and Listen of store.Store.
 //   - Its tables in internal/storage/schema, and the SQL for the functions of this package, for replay.Tables,
@@ -27,7 +27,7 @@
 // Outside of its package, it needs:
 //
 //   - A sqldb.Dialect, which names the database and reads the codes of its errors.
-//   - A file sql_DATABASE.go in each feature: see sqldb.Feature. Until then, that feature is refused by name.
+//   - A file sql_DATABASE.go in each feature: see sqldb.Feature.
 //   - A case for its URLs in internal/connect/wire, and a line in the list of internal/test/stores.
 //
 // The compiler lists missing methods through port.Driver, and package storetest checks those of store.Store.

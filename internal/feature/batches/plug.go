@@ -1,0 +1,54 @@
+package batches
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/waybill-go/waybill/internal/feature/plug"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Plug makes relays end batches, and prunes keep the members of open ones.
+var Plug = plug.Feature{
+	Tables:     []string{"batch", "batch_member"},
+	Poll:       addToPoll,
+	PollGrants: []string{"batch"},
+	Keep: func(ctx context.Context, p plug.Prune) ([]int64, error) {
+		return MembersAmong(ctx, p.DB, p.Tx, p.Events)
+	},
+	Prune: func(ctx context.Context, p plug.Prune) error { return p.Tx.Write(ctx, Prune(p.DB, p.Keep)...) },
+	Service: func(relay plug.Relay) plug.Service {
+		e := NewEnder(relay.Store, relay.Log)
+		return plug.Service{
+			Run:       e.Run,
+			CreateDue: e.Once,
+			Deliver:   e.Look,
+			Notice:    func(_ store.Lane, work port.Work) { e.Notice(plug.Found[Work](work).AnyOpen) },
+		}
+	},
+}
+
+// Work is what a poll has found.
+type Work struct{ AnyOpen bool }
+
+// grant says whether the role could read table batch at the last poll.
+type grant struct{ readable atomic.Bool }
+
+// addToPoll asks whether a batch is open. A missing grant must not fail the poll, so the first poll, and each one after
+// a failure, asks for the grant instead and leaves it to the Ender to find out.
+func addToPoll(p *plug.Poll) {
+	if !feature.Knows(p.DB, "batch") {
+		return
+	}
+	sql, readable, work := feature.SQL(p.DB), &sqldb.Remembered[grant](p.DB).readable, plug.Finding[Work](p)
+	text, asksForGrant := sql.anyOpen, sql.mayRead != "" && !readable.Swap(false)
+	if asksForGrant {
+		text = sql.mayRead
+	}
+	p.Probes = append(p.Probes, sqldb.Probe{Text: text, Set: func(answer int64) {
+		readable.Store(!asksForGrant || answer == 1)
+		work.AnyOpen = answer == 1
+	}})
+}

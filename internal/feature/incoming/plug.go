@@ -1,0 +1,34 @@
+package incoming
+
+import (
+	"github.com/waybill-go/waybill/internal/feature/plug"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Work is what a poll has found in the table.
+type Work struct {
+	Waiting  bool // there are new rows
+	RetryDue bool // rows that have failed are due again
+}
+
+// Plug makes relays fire the rows.
+var Plug = plug.Feature{
+	Tables:     []string{"incoming"},
+	PollGrants: []string{"incoming"},
+	Poll: func(p *plug.Poll) {
+		if feature.Knows(p.DB, "incoming") {
+			sqlOf(p.DB).poll(p, plug.Finding[Work](p))
+		}
+	},
+	Service: func(relay plug.Relay) plug.Service {
+		f := New(relay.Store, relay.Lane, relay.Log)
+		return plug.Service{
+			Run:       f.Run,
+			CreateDue: f.Once,
+			Notice:    func(_ store.Lane, work port.Work) { f.Notice(plug.Found[Work](work)) },
+			Notified:  func() { f.Notice(Work{Waiting: true}) },
+			Describe:  func(state *store.QueueState) { state.Incoming = f.Fires() },
+		}
+	},
+}

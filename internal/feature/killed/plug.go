@@ -1,0 +1,13 @@
+package killed
+
+import (
+	"github.com/waybill-go/waybill/internal/feature/plug"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Plug makes relays watch for killed workers.
+var Plug = plug.Feature{Service: func(relay plug.Relay) plug.Service {
+	w := New(relay.Store, relay.Log)
+	return plug.Service{Run: w.Run, Notice: func(lane store.Lane, _ port.Work) { w.Notice(lane) }}
+}}

@@ -1,0 +1,113 @@
+// Package plug describes the places where a feature plugs into the stores, the relays and waybilltest. Each feature
+// declares one Feature value in its file plug.go, and package feature has the list of them.
+package plug
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Feature is everything that the rest of Waybill needs to know about a feature. Leave out the fields that you don't need.
+type Feature struct {
+	// Tables are the tables that the feature owns, without their namespace.
+	Tables []string
+
+	// Poll adds reads to each poll of a relay, so that an idle Service needs no round trip of its own. An error in one
+	// of them stops all deliveries, so they also have to work on older tables.
+	Poll func(*Poll)
+	// PollGrants are the tables that a relay must be allowed to read for Poll on MySQL, where a statement can't ask
+	// whether it is allowed to.
+	PollGrants []string
+
+	// BeforePrune sees the events that a prune is considering, before the prune locks them.
+	BeforePrune func(ctx context.Context, db sqldb.Tables, events []int64) error
+	// Keep returns those of the events that the prune must not delete yet.
+	Keep func(context.Context, Prune) ([]int64, error)
+	// Prune runs just before the events are deleted, and deletes the feature's own old rows.
+	Prune func(context.Context, Prune) error
+
+	// Service returns the work that the feature does alongside a relay. It must not use the database yet.
+	Service func(Relay) Service
+}
+
+// Prune is one transaction of a prune.
+type Prune struct {
+	DB     sqldb.Tables
+	Tx     sqldb.Writer
+	Events []int64       // the events that are due to be deleted with their history; can be empty
+	Keep   time.Duration // how long the store keeps finished work
+}
+
+// Poll collects the reads of one poll.
+type Poll struct {
+	DB       sqldb.Tables
+	Registry *waybill.Registry
+	Work     *port.Work
+
+	// Prefer a probe, because the probes of all features share one statement.
+	Probes     []sqldb.Probe
+	Statements []sqldb.Statement
+}
+
+// Finding returns the value that a feature's reads fill in. T is a type of that feature.
+func Finding[T any](p *Poll) *T {
+	finding := new(T)
+	p.Work.Findings = append(p.Work.Findings, finding)
+	return finding
+}
+
+// Found returns the Finding of a finished poll, or the zero value if the poll didn't look for one.
+func Found[T any](work port.Work) (none T) {
+	for _, finding := range work.Findings {
+		if own, ok := finding.(*T); ok {
+			return *own
+		}
+	}
+	return none
+}
+
+// Relay is what a Service gets from its relay.
+type Relay struct {
+	Store store.Store
+	Lane  string
+	Log   *slog.Logger
+	Claim clock.Signal // makes the relay claim now
+
+	PruneEvery     time.Duration
+	PruneBatchSize int
+}
+
+// LaneLog is Log with the name of the lane.
+func (r Relay) LaneLog() *slog.Logger { return r.Log.With("lane", r.Lane) }
+
+// Service is the work of a feature alongside one relay. Every relay has its own, so a service that works for the whole
+// store uses package perstore to run only once in a process. A relay's calls return no errors, because deliveries have
+// to continue: the service logs them. Any field can be left out.
+type Service struct {
+	Start func(context.Context) // runs before the relay reports that it has started
+	Run   func(context.Context) // runs until the context ends
+
+	// These must not block.
+	Notice   func(store.Lane, port.Work) // gets what each poll has found
+	Notified func()                      // a producer has sent a notification that names no lane
+	Describe func(*store.QueueState)     // adds to the relay's row in the process table
+
+	// PollWhenNotified says that a notification for the lane can mean work for the service, so the relay has to poll
+	// and not just claim.
+	PollWhenNotified bool
+
+	// A relay that stops by itself could stop before Run gets to the work. It calls CreateDue before it claims, and
+	// CleanUp at the end.
+	CreateDue, CleanUp func(context.Context)
+
+	// Package waybilltest has no relay, and calls these from its functions of the same names.
+	Deliver func(context.Context) error
+	Advance func(ctx context.Context, now time.Time) error
+}

@@ -1,0 +1,40 @@
+package schedule
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/plug"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Plug makes relays fire the schedules.
+var Plug = plug.Feature{
+	Tables: []string{"schedule"},
+	Service: func(relay plug.Relay) plug.Service {
+		r := NewRunner(relay.Store, relay.Log)
+		return plug.Service{
+			Run:       r.Run,
+			CreateDue: r.Once,
+			Notice:    func(_ store.Lane, work port.Work) { r.Notice(RequestedRuns(work)) },
+			Describe: func(state *store.QueueState) {
+				state.Schedules, state.ScheduleErrors = r.State()
+				state.Deduplicated = r.Deduplicated()
+			},
+			Advance: func(ctx context.Context, now time.Time) error { return FireAt(ctx, relay.Store, relay.Log, now) },
+		}
+	},
+}
+
+// RequestedRuns returns the schedules that an operator wants to run now.
+func RequestedRuns(work port.Work) (names []string) {
+	for _, row := range work.Pauses {
+		command, name, isCommand := stored.CommandOf(row.Lane, row.Receiver)
+		if isCommand && command == stored.ScheduleRun && row.Until.IsZero() {
+			names = append(names, name)
+		}
+	}
+	return names
+}
