@@ -16,7 +16,7 @@ func TestOpenStoreNoticesEachNewFormat(t *testing.T) {
 		b := setupFormat2(t)
 		for _, step := range schema.Postgres("waybill").Steps(2) {
 			check := func(want int) {
-				for _, name := range append(schema.PostgresAddedTables(), "incoming.due_at") {
+				for _, name := range append(schema.PostgresAddedTables(), "incoming.due_at", "batch.parent_id", "delivery.may_finish") {
 					if has := must(b.store.operations.Has(t.Context(), name))(t); has != (schema.PostgresFormatWith(name) <= want) {
 						t.Errorf("at format %d, Has(%s) is %t", want, name, has)
 					}
