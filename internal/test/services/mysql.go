@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -30,14 +31,6 @@ func MySQL(t testing.TB) string {
 	u, _ := url.Parse(server) // MySQLExec has parsed it
 	u.Path = "/" + name
 	return u.String()
-}
-
-// MigratedMySQL is [MySQL] with Waybill's empty tables in a namespace.
-func MigratedMySQL(t testing.TB, namespace string) string {
-	t.Helper()
-	database := MySQL(t)
-	MigrateMySQL(t, database, namespace)
-	return database
 }
 
 // MigrateMySQL creates Waybill's tables unless they exist.
@@ -181,16 +174,25 @@ const MySQLSessions = "/*!80022 performance_schema.processlist */ /*M! informati
 // dropMySQL first ends the sessions, because an open transaction would block it.
 func dropMySQL(t testing.TB, server, name string) {
 	withMySQL(t, server, func(ctx context.Context, db *sql.DB) error {
+		if err := endMySQLSessions(ctx, db, name); err != nil {
+			return err
+		}
+		_, err := db.ExecContext(ctx, "DROP DATABASE IF EXISTS "+name)
+		return err
+	})
+}
+
+// endMySQLSessions returns when the sessions of a database are gone, along with their transactions and locks.
+func endMySQLSessions(ctx context.Context, db *sql.DB, name string) error {
+	for ; ; time.Sleep(time.Millisecond) {
 		sessions, err := schema.QueryOf(ctx, db)("SELECT id FROM " + MySQLSessions + " WHERE db = '" + name + "'")
-		if err != nil {
+		if err != nil || len(sessions) == 0 {
 			return err
 		}
 		for _, id := range sessions {
 			_, _ = db.ExecContext(ctx, "KILL "+id) // it may have ended
 		}
-		_, err = db.ExecContext(ctx, "DROP DATABASE IF EXISTS "+name)
-		return err
-	})
+	}
 }
 
 var mysqlOnce sync.Once
