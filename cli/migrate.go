@@ -104,6 +104,8 @@ func printFormat(cmd *cobra.Command, options wire.StoreOptions) error {
 	text := fmt.Sprintf("the tables have format %d, and are up to date", state.Format)
 	if problem := state.Err(); problem != nil {
 		text = problem.Error()
+	} else if clash := state.CheckNames(); clash != nil {
+		text = fmt.Sprintf("the tables have format %d, and can't be migrated yet, because %v", state.Format, clash)
 	} else if !state.Current() {
 		text = fmt.Sprintf("the tables have format %d, which works: run `bridge migrate` to get format %d",
 			state.Format, state.Newest)

@@ -80,6 +80,9 @@ func (s *step) migrate() (changed bool, err error) {
 	if err != nil || state.Current() {
 		return false, err
 	}
+	if err := state.CheckNames(); err != nil {
+		return false, err
+	}
 	for _, text := range s.db.namespace.Statements(state.Format) {
 		err := s.changeSchema(text)
 		if sqldb.IsDenied(err) && state.Err() == nil { // a program that migrates at startup must still start

@@ -285,7 +285,11 @@ const (
 
 // hiddenRows returns where row-level security concerns roles.
 func (o *operations) hiddenRows(ctx context.Context, of roles) ([]ready.Hidden, error) {
-	tables := slices.Concat(ready.Tables(grants), []string{"process", "tally", "version"}, schema.PostgresAddedTables())
+	added := schema.PostgresAddedTables()
+	if o.knowsFormat(schema.Oldest) { // the application may be using the names of later formats
+		added = slices.DeleteFunc(added, func(table string) bool { return !o.Knows(table) })
+	}
+	tables := slices.Concat(ready.Tables(grants), []string{"process", "tally", "version"}, added)
 	updated := ""
 	if of == allDeliveringRoles {
 		updated = "delivery"

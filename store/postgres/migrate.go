@@ -106,6 +106,9 @@ func migrateOnce(ctx context.Context, tx changeTx, namespace schema.Postgres) (s
 	if len(state.Repairs) > 0 || state.Current() {
 		return state, nil
 	}
+	if err := state.CheckNames(); err != nil {
+		return state, err
+	}
 	steps, err := nextSteps(ctx, tx, namespace, state.Format)
 	if err != nil {
 		return state, err

@@ -79,7 +79,8 @@ func TestMigrateRefusesOtherVersions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		pool := newPool(t, services.Postgres(t), 1)
-		run(t, pool, "CREATE SCHEMA waybill; CREATE TABLE waybill.version AS SELECT 'other' AS version")
+		migrate(t, pool)
+		run(t, pool, "UPDATE waybill.version SET version = 'other'")
 		_, migrateErr := Migrate(t.Context(), pool)
 		_, openErr := Open(t.Context(), pool, orders())
 		for _, err := range []error{migrateErr, openErr} {
@@ -110,14 +111,14 @@ func TestMigrateChangesAllOrNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		pool := newPool(t, services.Postgres(t), 1)
-		run(t, pool, "CREATE SCHEMA waybill; CREATE TABLE waybill.history (id int)", pgx.QueryExecModeSimpleProtocol)
+		run(t, pool, "CREATE SCHEMA waybill; CREATE TYPE waybill.history AS ENUM ()", pgx.QueryExecModeSimpleProtocol)
 		if _, err := Migrate(t.Context(), pool); err == nil {
-			t.Error("migrated although a table exists")
+			t.Error("migrated although a type has the name of a table")
 		}
-		if n := count(t, pool, "SELECT count(*) FROM pg_tables WHERE schemaname = 'waybill'"); n != 1 {
-			t.Errorf("%d tables, want only the one from before", n)
+		if n := count(t, pool, "SELECT count(*) FROM pg_tables WHERE schemaname = 'waybill'"); n != 0 {
+			t.Errorf("the failed migration has left %d tables", n)
 		}
-		run(t, pool, "DROP TABLE waybill.history")
+		run(t, pool, "DROP TYPE waybill.history")
 		migrate(t, pool)
 	})
 }

@@ -31,6 +31,9 @@ func (d *database) migrate(ctx context.Context) error {
 	if err != nil || before.Current() {
 		return err
 	}
+	if err := before.CheckNames(); err != nil {
+		return err
+	}
 	for _, step := range namespace.Steps(before.Format) {
 		text, err := namespace.Repeatable(step, schema.QueryOf(ctx, tx))
 		if err == nil {

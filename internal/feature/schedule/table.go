@@ -106,6 +106,12 @@ func (t Table) Read(ctx context.Context, name string) (time.Time, []Row, error) 
 		const text = "the store %T has no schedules: use one of package postgres, mysql or sqlite, or a type that embeds one"
 		return time.Time{}, nil, sqldb.Unsupported(fmt.Sprintf(text, t.store))
 	}
+	switch exists, err := t.db.Has(ctx, "schedule"); { // in an older format, that can be the application's table
+	case err != nil:
+		return time.Time{}, nil, fmt.Errorf("read the schedules: %w", err)
+	case !exists:
+		return time.Time{}, nil, flow.ErrOldTables
+	}
 	sql := t.sql()
 	var (
 		now      time.Time

@@ -44,15 +44,18 @@ func (m MySQL) Tables() (names []string) {
 // otherwise reports the counters of yesterday: see information_schema_stats_expiry.
 func (m MySQL) Inspect(query Query) (State, error) {
 	state := State{Newest: MySQLNewest()}
+	if err := m.readClashes(query, &state); err != nil {
+		return state, err
+	}
 	versions, err := query(m.named(`SELECT version FROM waybill_version`))
 	if sqldb.KindOf(err) == sqldb.NoTable || (err == nil && len(versions) == 0) {
-		return state, m.checkNames(query) // a step writes its version last, so a crash can have left other tables
+		return state, state.CheckNames() // a step writes its version last, so a crash can have left other tables
 	}
 	if err == nil {
 		err = state.chooseFormat(versions, strconv.Itoa)
 	}
-	if err != nil {
-		return state, cmp.Or(m.checkNames(query), err)
+	if err := cmp.Or(err, state.checkAdopted()); err != nil {
+		return state, err
 	}
 	if err := m.checkTables(query); err != nil {
 		return state, err
@@ -62,15 +65,6 @@ func (m MySQL) Inspect(query Query) (State, error) {
 	}
 	state.Repairs, err = m.sequenceRepairs(query)
 	return state, err
-}
-
-// checkNames refuses a namespace in which a table of the application has the name of one of Waybill's.
-func (m MySQL) checkNames(query Query) error {
-	others, err := query(`SELECT table_name FROM information_schema.tables WHERE ` + m.ofTables() + ` AND table_comment <> 'Waybill'`)
-	if len(others) > 0 {
-		return fmt.Errorf("table %s exists and is not Waybill's: choose another namespace", others[0])
-	}
-	return err
 }
 
 func (m MySQL) ofTables() string {

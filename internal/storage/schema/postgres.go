@@ -87,7 +87,7 @@ func PostgresAddedSQL() string {
 	for format := postgresAdditions()[0].format; format <= PostgresNewest(); format++ {
 		for _, added := range postgresAdditions() {
 			if added.format == format {
-				allExist += " AND " + postgresExists(added.name)
+				allExist += " AND " + PostgresExists(added.name)
 			}
 		}
 		const recorded = "SELECT %[1]d FROM waybill.version WHERE version = '%[1]d'"
@@ -96,14 +96,14 @@ func PostgresAddedSQL() string {
 	return strings.Join(queries, " UNION ALL ")
 }
 
-// postgresExists returns the condition that a table or a column exists.
-func postgresExists(name string) string {
+// PostgresExists returns the condition that one of Waybill's tables or columns exists.
+func PostgresExists(name string) string {
 	table, column, isColumn := strings.Cut(name, ".")
 	relation := "to_regclass(/*name*/'waybill." + table + "')"
 	if isColumn {
 		return "EXISTS (SELECT FROM pg_attribute WHERE attrelid = " + relation + " AND attname = '" + column + "')"
 	}
-	return relation + " IS NOT NULL"
+	return postgresHasOwnTable(relation, table)
 }
 
 // Inspect returns an error if no migration can make the tables usable.
@@ -113,10 +113,14 @@ func (p Postgres) Inspect(query Query) (State, error) {
 	if err != nil {
 		return state, err
 	}
+	if !slices.Contains(found, "version") && slices.Contains(found, "schema_version") && slices.Contains(found, "lane_pause") {
+		state.Format = 1
+	}
+	if err := p.readClashes(query, &state); err != nil || state.Format == 1 {
+		return state, err
+	}
 	if !slices.Contains(found, "version") {
-		if slices.Contains(found, "schema_version") && slices.Contains(found, "lane_pause") {
-			state.Format = 1
-		} else if slices.Contains(found, "delivery") {
+		if slices.Contains(found, "delivery") {
 			err = requireAll(postgresRequired, found)
 		}
 		return state, err
@@ -131,7 +135,10 @@ func (p Postgres) Inspect(query Query) (State, error) {
 	if !slices.Contains(found, "event_owed") { // a dump of single tables lacks the trigger's function
 		state.Format = Serializable - 1
 	}
-	repairs, err := p.sequenceRepairs(query)
+	if err := state.checkAdopted(); err != nil {
+		return state, err
+	}
+	repairs, err := p.sequenceRepairs(query, state)
 	state.Repairs = append(state.Repairs, repairs...)
 	return state, err
 }
@@ -145,11 +152,12 @@ SELECT name || '.' || attname FROM (VALUES %[2]s) AS tables (name)
 SELECT tgname::text FROM pg_trigger WHERE tgrelid = to_regclass('"%[1]s".event')`
 
 // sequenceRepairs compares the sequences with the ids, as far as the role may read them.
-func (p Postgres) sequenceRepairs(query Query) (repairs []Repair, err error) {
+func (p Postgres) sequenceRepairs(query Query, state State) (repairs []Repair, err error) {
 	allowed, err := query(p.named(postgresAllowedSQL))
 	if err != nil {
 		return nil, err
 	}
+	allowed = slices.DeleteFunc(allowed, state.isForeign)
 	for _, s := range sequences {
 		var above []string
 		for _, use := range s.uses {

@@ -59,6 +59,9 @@ func (s SQLite) Repeatable(step Step, query Query) (string, error) {
 // Inspect returns an error if no migration can make the tables usable.
 func (s SQLite) Inspect(query Query) (State, error) {
 	state := State{Newest: newest("sqlite")}
+	if err := s.readClashes(query, &state); err != nil {
+		return state, err
+	}
 	found, err := s.objects(query)
 	if err != nil {
 		return state, err
@@ -82,7 +85,10 @@ func (s SQLite) Inspect(query Query) (State, error) {
 		return state, err
 	}
 	state.lowerFormat(sqliteAdditions(), s.named, found)
-	repairs, err := s.sequenceRepairs(query, found)
+	if err := state.checkAdopted(); err != nil {
+		return state, err
+	}
+	repairs, err := s.sequenceRepairs(query, slices.DeleteFunc(found, state.isForeign))
 	state.Repairs = append(state.Repairs, repairs...)
 	return state, err
 }

@@ -23,6 +23,9 @@ type State struct {
 	Format  int // 0 if there are no tables
 	Newest  int // the last format of this release
 	Repairs []Repair
+
+	installed bool // the table of versions exists and is Waybill's
+	clashes   []clash
 }
 
 // Repair is something that a copy of the database has lost, and that a migration restores.
