@@ -153,7 +153,11 @@ SELECT tgname::text FROM pg_trigger WHERE tgrelid = to_regclass('"%[1]s".event')
 
 // sequenceRepairs compares the sequences with the ids, as far as the role may read them.
 func (p Postgres) sequenceRepairs(query Query, state State) (repairs []Repair, err error) {
-	allowed, err := query(p.named(postgresAllowedSQL))
+	var tables []string
+	for _, s := range sequences {
+		tables = append(tables, s.table)
+	}
+	allowed, err := query(p.named(fmt.Sprintf(postgresAllowedSQL, literals(tables))))
 	if err != nil {
 		return nil, err
 	}
@@ -185,7 +189,7 @@ func (p Postgres) sequenceRepairs(query Query, state State) (repairs []Repair, e
 
 // postgresAllowedSQL leaves out a table that an older format lacks.
 const postgresAllowedSQL = `
-WITH tables (name) AS (VALUES ('event'), ('delivery'), ('history'), ('batch'), ('incoming'))
+WITH tables (name) AS (SELECT unnest(ARRAY[%s]))
 SELECT name FROM tables WHERE has_table_privilege(to_regclass('waybill.' || name), 'SELECT')
  UNION ALL
 SELECT name || '_id_seq' FROM tables WHERE has_sequence_privilege(to_regclass('waybill.' || name || '_id_seq'), 'USAGE')`

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -105,8 +104,6 @@ type sequence struct {
 	uses  []column
 }
 
-var tableWithIDs = regexp.MustCompile(`(?m)^CREATE TABLE (?:IF NOT EXISTS )?waybill\.(\w+) \(\n +id .* AS IDENTITY`)
-
 // sequences has every table that numbers its rows. A producer can choose the id of an incoming row, so that table comes
 // last and doesn't keep a program from starting, and its repair ignores huge ids.
 var sequences = func() (all []sequence) {
@@ -114,8 +111,8 @@ var sequences = func() (all []sequence) {
 		"event":    {{"delivery", "event_id"}, {"history", "event_id"}},
 		"delivery": {{"history", "delivery_id"}},
 	}
-	for _, found := range tableWithIDs.FindAllStringSubmatch(Script(Postgres("waybill").Steps(0)), -1) {
-		if table := found[1]; table != "incoming" {
+	for _, c := range postgresCreations() {
+		if table := c.table; c.kind == "sequence" && table != "incoming" {
 			all = append(all, sequence{table, append([]column{{table, "id"}}, elsewhere[table]...)})
 		}
 	}
