@@ -13,11 +13,6 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-var (
-	_ port.Diagnoser    = (*database)(nil)
-	_ port.GrantChecker = (*database)(nil)
-)
-
 func (d *database) Database(ctx context.Context) (store.Database, error) {
 	found, err := d.Diagnose(ctx)
 	return found.Database, err

@@ -134,7 +134,7 @@ func (s *step) readAccount() (string, error) {
 	return "'" + account[:at] + "'@'" + account[at+1:] + "'", nil
 }
 
-// MissingGrants implements port.GrantChecker.
+// MissingGrants implements port.Driver.
 func (d *database) MissingGrants(ctx context.Context, role ready.Role) []string {
 	missing, _ := errors.AsType[ready.Missing](d.Check(ready.As(ctx, role)))
 	return missing

@@ -30,6 +30,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -128,7 +129,7 @@ func (s *Store) WithTx(tx waybill.Tx) *Store { return s.db.withTx(tx).store() }
 
 // StoreFrom returns the store of the running receiver, to fire further events. It is nil outside a receiver, and if the
 // receiver's store is not of this package.
-func StoreFrom(ctx context.Context) *Store { return store.As[*Store](ctx) }
+func StoreFrom(ctx context.Context) *Store { return port.StoreFrom(ctx, (*database).store) }
 
 // TxFrom returns the transaction of waybill.WithTx. Inside the targets function of OnEach it is the transaction of Fire.
 func TxFrom(ctx context.Context) *sql.Tx {

@@ -33,6 +33,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -182,7 +183,7 @@ func (s *Store) WithTx(tx waybill.Tx) *Store { return s.operations.withTx(tx).st
 
 // StoreFrom returns the store of the running receiver, to fire further events. It is nil
 // outside a receiver, and if the receiver's store is not of this package.
-func StoreFrom(ctx context.Context) *Store { return store.As[*Store](ctx) }
+func StoreFrom(ctx context.Context) *Store { return port.StoreFrom(ctx, (*operations).store) }
 
 // TxFrom returns the transaction of waybill.WithTx, or nil if that is not a pgx.Tx.
 //

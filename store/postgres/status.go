@@ -125,8 +125,6 @@ SELECT id, name, recorded_at, COALESCE(receiver, '')
  WHERE recorded_at >= $1::timestamptz AND suppressed IS NULL AND payload IS NOT NULL
  ORDER BY id DESC, receiver`
 
-var _ port.Diagnoser = (*operations)(nil)
-
 func (o *operations) Database(ctx context.Context) (store.Database, error) {
 	found, err := o.Diagnose(ctx)
 	return found.Database, err

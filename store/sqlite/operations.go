@@ -31,6 +31,8 @@ const (
 // says how a call runs. Methods searching and withTx return a changed copy, and all copies point to the
 // same shared state.
 type database struct {
+	port.NoDiagnosis
+
 	*shared
 
 	timeout time.Duration

@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -111,7 +112,7 @@ func (s *Store) WithTx(tx *sql.Tx) *Store { return newStore(s.db.withTx(tx)) }
 
 // StoreFrom returns the store of the running receiver, to fire further events. It is nil
 // outside a receiver, and if the receiver's store is not of this package.
-func StoreFrom(ctx context.Context) *Store { return store.As[*Store](ctx) }
+func StoreFrom(ctx context.Context) *Store { return port.StoreFrom(ctx, newStore) }
 
 // TxFrom returns the transaction of waybill.WithTx. Inside the targets function of OnEach it is
 // the transaction of Fire. It unwraps the transaction of a library, and returns nil for a pool:

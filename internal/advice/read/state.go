@@ -88,18 +88,8 @@ func (s *State) readServer(ctx context.Context, st store.Store) (err error) {
 	if s.Own.Refused != "" {
 		s.Own.MissingGrants = p.MissingGrants(ctx, ready.Relay|ready.Worker)
 	}
-	if diagnoser, ok := p.Driver.(port.Diagnoser); ok {
-		s.Database, err = diagnoser.Diagnose(ctx)
-		s.Warnings = append(s.Warnings, s.Database.Warnings...)
-		if err != nil || !p.IsWrapped() {
-			return err
-		}
-	}
-	diagnosed := s.Database.Transaction
-	s.Database.Database, err = st.Database(ctx)
-	if s.Database.Transaction != diagnosed { // never advise ending a different session than the one that the status names
-		s.Database.PID, s.Database.Connection = 0, 0
-	}
+	s.Database, err = p.Diagnose(ctx)
+	s.Warnings = append(s.Warnings, s.Database.Warnings...)
 	return err
 }
 

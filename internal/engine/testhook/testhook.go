@@ -34,13 +34,18 @@ func Add(st store.Store, logger *slog.Logger) (state *State, remove func()) {
 	return state, func() { states.Delete(st) }
 }
 
-// Of returns the state of a store, even if other types embed it. It is nil outside of tests.
+// Of returns the state of a store, even if other types wrap it. It is nil outside of tests.
 func Of(st store.Store) *State {
 	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
 		if reflect.TypeOf(inner).Kind() != reflect.Pointer {
 			continue // a map may refuse it as a key
 		}
 		if state, ok := states.Load(inner); ok {
+			return state.(*State)
+		}
+	}
+	for known, state := range states.Range { // a wrapper with a private field only shares its Origin
+		if origin := known.(store.Store).Info().Origin; st != nil && origin != nil && origin == st.Info().Origin {
 			return state.(*State)
 		}
 	}

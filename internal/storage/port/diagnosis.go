@@ -2,21 +2,11 @@ package port
 
 import (
 	"context"
+	"errors"
 
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/store"
 )
-
-// Diagnoser is a Driver that can say more about its server than store.Store.Database.
-type Diagnoser interface {
-	Diagnose(ctx context.Context) (Diagnosis, error)
-}
-
-// GrantChecker is a Driver that can find out which privileges its user lacks.
-type GrantChecker interface {
-	// MissingGrants returns the statements that give the store's user what a role needs. It returns none after an error.
-	MissingGrants(ctx context.Context, role ready.Role) []string
-}
 
 // Diagnosis is the state of a server.
 type Diagnosis struct {
@@ -30,10 +20,24 @@ type Diagnosis struct {
 	Connection uint64 // in MySQL
 }
 
-// MissingGrants is that of a GrantChecker. It returns none for another Driver.
-func (p Port) MissingGrants(ctx context.Context, role ready.Role) []string {
-	if checker, ok := p.Driver.(GrantChecker); ok {
-		return checker.MissingGrants(ctx, role)
+// Diagnose is Driver.Diagnose for any store. A wrapper still gets its call of Database, because it can change the result.
+func (p Port) Diagnose(ctx context.Context) (Diagnosis, error) {
+	found, err := p.Driver.Diagnose(ctx)
+	if errors.Is(err, errors.ErrUnsupported) || (err == nil && p.wrapped) {
+		diagnosed := found.Transaction
+		found.Database, err = p.given.Database(ctx)
+		if found.Transaction != diagnosed { // never advise ending a different session than the one that the status names
+			found.PID, found.Connection = 0, 0
+		}
 	}
-	return nil
+	return found, err
 }
+
+// NoDiagnosis has the defaults for a Driver that can't diagnose its server or its grants.
+type NoDiagnosis struct{}
+
+func (NoDiagnosis) Diagnose(context.Context) (Diagnosis, error) {
+	return Diagnosis{}, errors.ErrUnsupported
+}
+
+func (NoDiagnosis) MissingGrants(context.Context, ready.Role) []string { return nil }

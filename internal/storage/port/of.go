@@ -17,7 +17,7 @@ import (
 //
 // A program can wrap its store, for example to trace calls or to decrypt payloads. Most methods of
 // Driver have no counterpart in store.Store, so they go to the inner store. Lanes, Poll, Heartbeats,
-// RelayTransaction and ReadQueued replace calls of store.Store, and so they never bypass a wrapper.
+// Diagnose, RelayTransaction and ReadQueued replace calls of store.Store, and so they never bypass a wrapper.
 type Port struct {
 	Driver // never nil
 
@@ -30,23 +30,40 @@ type Port struct {
 func Of(st store.Store) Port {
 	p := Port{given: st}
 	p.batcher, _ = st.(Batcher)
-	p.Driver = driverOf(st)
+	if driver, ok := find[Driver](st); ok {
+		p.Driver = driver
+	} else {
+		p.Driver = foreign{store: st}
+	}
 	_, direct := store.Embedded[store.Store](st).(Driver)
 	p.wrapped = !direct || p.batcher == nil
 	return p
 }
 
-// driverOf follows embedded stores first, because a wrapper can build its own Info without an Origin.
-func driverOf(st store.Store) Driver {
+// find returns the outermost T among a store and those that it wraps. It follows embedded stores first, because a
+// wrapper can build its own Info without an Origin.
+func find[T any](st store.Store) (found T, ok bool) {
 	for inner := any(st); inner != nil; inner = store.Embedded[store.Store](inner) {
-		if driver, ok := inner.(Driver); ok {
-			return driver
+		if found, ok = inner.(T); ok {
+			return found, true
 		}
 	}
-	if driver, ok := st.Info().Origin.(Driver); ok {
-		return driver
+	if st != nil {
+		found, ok = st.Info().Origin.(T)
 	}
-	return foreign{st}
+	return found, ok
+}
+
+// StoreFrom returns the running receiver's store as an S, or nil. If a wrapper keeps the S in a private field, only its
+// Driver can be found, and rebuild makes a new S from that.
+func StoreFrom[S any, D Driver](ctx context.Context, rebuild func(D) *S) *S {
+	if st := store.As[*S](ctx); st != nil {
+		return st
+	}
+	if driver, ok := find[D](store.From(ctx)); ok {
+		return rebuild(driver)
+	}
+	return nil
 }
 
 // IsWrapped reports whether the store is inside a type of the program, which can change the results of its calls.
@@ -115,7 +132,10 @@ func (p Port) ReadQueued(ctx context.Context, ids []int64) (map[int64]taskrows.Q
 
 // foreign is the Driver of a store that a program has written itself. It finds
 // nothing. Where that would be a wrong answer, its error matches errors.ErrUnsupported.
-type foreign struct{ store store.Store }
+type foreign struct {
+	NoDiagnosis
+	store store.Store
+}
 
 func (foreign) Tables() sqldb.Tables { return nil }
 

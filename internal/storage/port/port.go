@@ -3,6 +3,9 @@
 // Programs implement and wrap store.Store, so that interface cannot get another method. A new step of the
 // protocol goes into Driver instead. Waybill's own stores implement Driver, and callers get it from Of.
 // A feature adds no method, but runs its own statements on Driver.Tables.
+//
+// Don't add an optional interface that callers find by type assertion, even if only one store has the ability. A
+// wrapper only has the methods of the interface that it embeds, so it would lose that ability without any error.
 package port
 
 import (
@@ -42,6 +45,10 @@ type Driver interface {
 	RoomForRuns() int
 	// Refusals has the writes that the database has refused to the relays and workers of this store. It can be nil.
 	Refusals() *ready.Refusals
+	// MissingGrants returns the statements that give the store's user what a role needs. It returns none after an error.
+	MissingGrants(ctx context.Context, role ready.Role) []string
+	// Diagnose says more about the server than store.Store.Database. Callers use Port.Diagnose.
+	Diagnose(ctx context.Context) (Diagnosis, error)
 
 	// HoldSession takes a lock that ends with the process, and calls held. It returns when the lock or ctx has ended, and
 	// never because the server is slow. Package heartbeat calls it.
@@ -121,16 +128,16 @@ type Batcher interface {
 	Heartbeats(ctx context.Context, processes []store.Process) error
 }
 
-// Concealer is a Driver that wraps another, and hides texts from its caller. The tables of features read past the
+// Concealer is a store that wraps another, and hides texts from its caller. The tables of features read past the
 // wrappers of a store. So they pass each result that can quote a payload to Port.Conceal.
 type Concealer interface {
 	// Conceal changes a result, which is a pointer or a slice, in place.
 	Conceal(ctx context.Context, result any) error
 }
 
-// Conceal does nothing unless the Driver is a Concealer.
+// Conceal does nothing unless the store, or one that it embeds, is a Concealer.
 func (p Port) Conceal(ctx context.Context, result any) error {
-	if concealer, ok := p.Driver.(Concealer); ok {
+	if concealer, ok := find[Concealer](p.given); ok {
 		return concealer.Conceal(ctx, result)
 	}
 	return nil
