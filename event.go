@@ -38,15 +38,15 @@ type EventOptions struct {
 // that of the run.
 type Event struct {
 	ID            int64
-	UID           string // a UUID: unlike the ID, it is unique in all databases
-	Name          string
+	UID           string `dashboard:"show"` // a UUID: unlike the ID, it is unique in all databases
+	Name          string `dashboard:"show"`
 	Version       int
-	Payload       json.RawMessage // byte for byte as it was fired
-	Headers       map[string]string
-	RecordedAt    time.Time // by the database's clock
-	OccurredAt    time.Time // as given in the Envelope, else RecordedAt
-	CorrelationID string    // defaults to that of its cause, or to the UID
-	CausationID   int64     // the event whose receiver fired this one, or 0
+	Payload       json.RawMessage   `dashboard:"hide"` // byte for byte as it was fired
+	Headers       map[string]string `dashboard:"hide"`
+	RecordedAt    time.Time         // by the database's clock
+	OccurredAt    time.Time         // as given in the Envelope, else RecordedAt
+	CorrelationID string            `dashboard:"show"` // defaults to that of its cause, or to the UID
+	CausationID   int64             // the event whose receiver fired this one, or 0
 }
 
 // traceID returns the trace id in the header traceparent, or "".

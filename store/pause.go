@@ -10,16 +10,16 @@ import (
 
 // Pause stops the claims and the takes of a lane, or of one receiver in whichever lane it is.
 type Pause struct {
-	Lane     string        `json:"lane"`
-	Receiver string        `json:"receiver,omitempty"` // empty: the whole lane
-	Until    time.Time     `json:"until,omitzero"`     // zero: until it is resumed
-	Left     time.Duration `json:"-"`                  // until then, when it was read
-	By       string        `json:"by"`
-	Reason   string        `json:"reason"`
+	Lane     string        `json:"lane" dashboard:"show"`
+	Receiver string        `json:"receiver,omitempty" dashboard:"show"` // empty: the whole lane
+	Until    time.Time     `json:"until,omitzero"`                      // zero: until it is resumed
+	Left     time.Duration `json:"-"`                                   // until then, when it was read
+	By       string        `json:"by" dashboard:"show"`
+	Reason   string        `json:"reason" dashboard:"hide"`
 	Since    time.Time     `json:"since"`
-	Cause    string        `json:"cause,omitempty"`
+	Cause    string        `json:"cause,omitempty" dashboard:"show"`
 	// AsynqQueue is set by package ops for a pause that is not in the store: Asynq's tools have paused this queue.
-	AsynqQueue string `json:"asynq_queue,omitempty"`
+	AsynqQueue string `json:"asynq_queue,omitempty" dashboard:"show"`
 }
 
 // Paused reports whether one of the pauses concerns a receiver.

@@ -10,95 +10,95 @@ import (
 
 // Process is the heartbeat row of a relay or worker.
 type Process struct {
-	ID        string      `json:"id"`      // as rows show it in claimed_by
-	Kind      string      `json:"kind"`    // relay or worker
-	Version   string      `json:"version"` // of the program, from its build information
+	ID        string      `json:"id" dashboard:"show"`      // as rows show it in claimed_by
+	Kind      string      `json:"kind" dashboard:"show"`    // relay or worker
+	Version   string      `json:"version" dashboard:"show"` // of the program, from its build information
 	StartedAt time.Time   `json:"started_at"`
 	SeenAt    time.Time   `json:"seen_at"`
-	Lanes     []string    `json:"lanes"`
-	Receivers []string    `json:"receivers"` // what it declares
+	Lanes     []string    `json:"lanes" dashboard:"show"`
+	Receivers []string    `json:"receivers" dashboard:"show"` // what it declares
 	Slots     int         `json:"slots"`
 	Running   int         `json:"running"`
-	Digest    string      `json:"digest"`          // of the declared receivers and their options
-	Queue     *QueueState `json:"queue,omitempty"` // of a relay
+	Digest    string      `json:"digest" dashboard:"show"` // of the declared receivers and their options
+	Queue     *QueueState `json:"queue,omitempty"`         // of a relay
 	Stopped   bool        `json:"-"`
 }
 
 // QueueState is what a relay or worker reports in its heartbeat: the state of its queue, the features that it
 // supports, and what has gone wrong.
 type QueueState struct {
-	Size    int     `json:"size"`              // how many of its messages may wait
-	Waiting int     `json:"waiting"`           // how many do
-	Drain   float64 `json:"drain"`             // how many workers start per second; 0 is unknown
-	Stalled bool    `json:"stalled"`           // messages wait and no worker takes any
-	Lease   float64 `json:"lease,omitempty"`   // of its messages, in seconds
-	Down    string  `json:"down,omitempty"`    // why the queue does not work
-	Polling string  `json:"polling,omitempty"` // why no notifications arrive
+	Size    int     `json:"size"`                               // how many of its messages may wait
+	Waiting int     `json:"waiting"`                            // how many do
+	Drain   float64 `json:"drain"`                              // how many workers start per second; 0 is unknown
+	Stalled bool    `json:"stalled"`                            // messages wait and no worker takes any
+	Lease   float64 `json:"lease,omitempty"`                    // of its messages, in seconds
+	Down    string  `json:"down,omitempty" dashboard:"show"`    // why the queue does not work
+	Polling string  `json:"polling,omitempty" dashboard:"show"` // why no notifications arrive
 	// NoWindow reports that the relay enqueues all due rows at once. Earlier releases do not report it.
 	NoWindow bool `json:"no_window,omitempty"`
 	// InMemory reports that the relay's messages end with its process.
 	InMemory bool `json:"in_memory,omitempty"`
 	// Fallback is why messages go to the second queue.
-	Fallback string `json:"fallback,omitempty"`
+	Fallback string `json:"fallback,omitempty" dashboard:"show"`
 	// Paused is the name of the queue while the tools of Asynq or River have paused it.
-	Paused      string    `json:"paused,omitempty"`
+	Paused      string    `json:"paused,omitempty" dashboard:"show"`
 	PausedSince time.Time `json:"paused_since,omitzero"`
-	PausedBy    string    `json:"paused_by,omitempty"` // River, or empty for Asynq
+	PausedBy    string    `json:"paused_by,omitempty" dashboard:"show"` // River, or empty for Asynq
 	// Receivers are those of the relay's lane, because status can run without their declarations.
-	Receivers []string `json:"receivers,omitempty"`
+	Receivers []string `json:"receivers,omitempty" dashboard:"show"`
 	// Renamed has the current key for each former key among Receivers.
-	Renamed map[string]string `json:"renamed,omitempty"`
+	Renamed map[string]string `json:"renamed,omitempty" dashboard:"show"`
 	// Flow reports that the relay applies order and limits. Earlier releases ignore them.
 	Flow bool `json:"flow,omitempty"`
 	// Pauses reports that the relay obeys the pauses of keys and schedules, and runs a schedule on request.
 	Pauses bool `json:"pauses,omitempty"`
 	// Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
-	Keyed []string `json:"keyed,omitempty"`
+	Keyed []string `json:"keyed,omitempty" dashboard:"show"`
 	// Unchecked has the events of each receiver that could miss one unnoticed: it has targets, and does not subscribe.
-	Unchecked map[string][]string `json:"unchecked,omitempty"`
+	Unchecked map[string][]string `json:"unchecked,omitempty" dashboard:"show"`
 	// Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
 	Incoming bool `json:"incoming,omitempty"`
 	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
-	Schedules      map[string]string `json:"schedules,omitempty"`
-	ScheduleErrors map[string]string `json:"schedule_errors,omitempty"`
+	Schedules      map[string]string `json:"schedules,omitempty" dashboard:"show"`
+	ScheduleErrors map[string]string `json:"schedule_errors,omitempty" dashboard:"hide"`
 	// Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
-	Deduplicated []string `json:"deduplicated,omitempty"`
+	Deduplicated []string `json:"deduplicated,omitempty" dashboard:"show"`
 	// Subscribers has the events of each of Receivers that subscribes.
-	Subscribers map[string][]string `json:"subscribers,omitempty"`
+	Subscribers map[string][]string `json:"subscribers,omitempty" dashboard:"show"`
 	// Program is the path of the main package.
-	Program string `json:"program,omitempty"`
+	Program string `json:"program,omitempty" dashboard:"show"`
 	// Fired are the events that the process has fired in the last day. Only one of its rows has them.
-	Fired []string `json:"fired,omitempty"`
+	Fired []string `json:"fired,omitempty" dashboard:"show"`
 	// FullPool is the size of the process's pool, if each call of the last 30 seconds has had to wait for it. A process
 	// with several heartbeats sets it in only one.
 	FullPool int `json:"full_pool,omitempty"`
 	// Refused is the database's error while it keeps refusing claims, takes or acks. A process with several
 	// heartbeats sets it in only one.
-	Refused string `json:"refused,omitempty"`
+	Refused string `json:"refused,omitempty" dashboard:"show"`
 	// MissingGrants has the statements that end Refused, if the process's user in MySQL lacks grants.
-	MissingGrants []string `json:"missing_grants,omitempty"`
+	MissingGrants []string `json:"missing_grants,omitempty" dashboard:"show"`
 	// ConnectionLimit is the error and its remedy while MySQL keeps refusing new connections of the process. A process
 	// with several heartbeats sets it in only one.
-	ConnectionLimit string `json:"connection_limit,omitempty"`
+	ConnectionLimit string `json:"connection_limit,omitempty" dashboard:"show"`
 	// Session is the number of a lock that ends with the process.
 	Session int64 `json:"session,omitempty"`
 	// Server names the run of the database server that has this lock. It is empty unless the end of the lock shows a kill.
-	Server string `json:"server,omitempty"`
+	Server string `json:"server,omitempty" dashboard:"show"`
 
 	// Workers set only Down, Fallback, the fields from Fired to Server, and the following ones.
 
 	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
 	Cancels bool `json:"cancels,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program.
-	Foreign []string `json:"foreign,omitempty"`
+	Foreign []string `json:"foreign,omitempty" dashboard:"show"`
 	// ForeignRelays are the relays of other stores from which a worker got a message in the last minute.
-	ForeignRelays []string `json:"foreign_relays,omitempty"`
+	ForeignRelays []string `json:"foreign_relays,omitempty" dashboard:"show"`
 	// Hanging counts the runs of each receiver that the worker has given up on, and that still hold a slot.
-	Hanging map[string]int `json:"hanging,omitempty"`
+	Hanging map[string]int `json:"hanging,omitempty" dashboard:"show"`
 	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
-	Keyless map[string]int `json:"keyless,omitempty"`
+	Keyless map[string]int `json:"keyless,omitempty" dashboard:"show"`
 	// Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.
-	Undeclared []string `json:"undeclared,omitempty"`
+	Undeclared []string `json:"undeclared,omitempty" dashboard:"show"`
 }
 
 // NewProcessID is plumbing for this module. It returns the id of a relay or worker: name, or host:pid if that is

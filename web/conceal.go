@@ -33,7 +33,7 @@ import (
 //
 // Hiding the payload alone is not enough, because a destination often quotes the request in its error.
 // Package ops puts errors into many sentences, and shortens them, so the finished page cannot be cleaned.
-// So the store that ops reads from hides each text that is not known to be a name: see hideRest. Where it finds the
+// So the store that ops reads from hides each text that is not tagged as safe: see visibility. Where it finds the
 // event of a text, it hides only the parts that the two share. A test finds the methods that it must wrap.
 type concealed struct {
 	store.Store
@@ -46,16 +46,16 @@ func conceal(st store.Store, texts *concealedTexts) *concealed {
 	return &concealed{Store: st, Driver: port.Of(st).Driver, texts: texts}
 }
 
-// names are the fields in the results of a store that no payload or header gets into. Keys of maps are names too.
-var names = strings.Fields(`
-	Receiver Receivers Renamed Keyed Unchecked Undeclared Idle Lane Lanes Foreign Target Event Events Name UID CorrelationID
-	Status Outcome Cause Kind Scope By Reason Omitted Spec Schedules AsynqQueue TaskType TaskID Type
-	Deduplicated Subscribers Program Keyless Fired DueAt Hanging ForeignRelays
-	ID Worker ClaimedBy Version Digest Down Polling Fallback Paused Transaction MissingStandby RowSecurity RowSecurityFix
-	HeldBy PausedBy Refused Server`)
+// visibility returns the tag that each text field in a store's results must have:
+//
+//   - dashboard:"show" if no payload or header can get into the field, as with a name or a remedy
+//   - dashboard:"hide" if one can, as with a receiver's error
+//
+// A field without the tag is hidden, and fails a test.
+func visibility(field reflect.StructField) string { return field.Tag.Get("dashboard") }
 
-// hideRest hides all texts in a result, except in names and in the fields that its caller conceals. So a new field
-// is hidden until it is known to be a name.
+// hideRest hides all texts in a result, except in the fields that are tagged as shown and in those that its caller
+// conceals itself.
 func (c *concealed) hideRest(result any, except ...string) {
 	var walk func(reflect.Value)
 	walk = func(v reflect.Value) {
@@ -65,7 +65,7 @@ func (c *concealed) hideRest(result any, except ...string) {
 		case kind == reflect.Struct:
 			for i := range v.NumField() {
 				field := v.Type().Field(i)
-				if field.IsExported() && !slices.Contains(names, field.Name) && !slices.Contains(except, field.Name) {
+				if field.IsExported() && visibility(field) != "show" && !slices.Contains(except, field.Name) {
 					walk(v.Field(i))
 				}
 			}
@@ -247,7 +247,7 @@ func (c *concealed) Errors(ctx context.Context, since time.Time) ([]store.ErrorC
 // causes is ops.Errors. It groups the whole texts, so that it reads one payload for each cause.
 func (c *concealed) causes(ctx context.Context, since time.Time) ([]ops.Cause, error) {
 	all, err := ops.Errors(ctx, c.Store, since)
-	c.hideRest(all, "Error")
+	c.hideRest(all, "Error", "Pause")
 	for i, cause := range all {
 		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{cause.Delivery}}}, &all[i].Error)
 		if cause.Pause != nil {
@@ -295,7 +295,7 @@ func (c *concealed) Pause(ctx context.Context, request store.PauseRequest) (stor
 
 // pause conceals the error that a worker gives as its reason.
 func (c *concealed) pause(ctx context.Context, pause store.Pause) store.Pause {
-	c.hideRest(&pause)
+	c.hideRest(&pause, "Reason")
 	if pause.Cause == store.Throttled {
 		var id int64
 		_, _ = fmt.Sscanf(pause.Reason, "delivery %d:", &id) // without it, the whole reason is hidden

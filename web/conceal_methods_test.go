@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ import (
 var unwrapped = strings.Fields(
 	"Ack Claim Take Lane Poll FindWork " + // only relays and workers call these
 		"Info Tables TablesIn " + // they read no row
+		"Lookup " + // it only returns the claim, the receiver and the status of a row
+		"MissingGrants " + // its statements only name tables and the account
 		"FindByOwnIDs " + // it returns only ids; selection.ByOwnIDs writes the note from those
 		"TaskRows") // package ops reads only ids and names from it
 
@@ -40,12 +43,16 @@ func TestEachMethodWithTextsIsConcealed(t *testing.T) {
 	}
 	for _, methods := range []reflect.Type{reflect.TypeFor[store.Store](), reflect.TypeFor[port.Driver]()} {
 		for method := range methods.Methods() {
-			if slices.Contains(unwrapped, method.Name) || strings.Contains(string(source), "*concealed) "+method.Name+"(") {
+			if slices.Contains(unwrapped, method.Name) {
+				continue
+			}
+			wantTags(t, slices.Collect(method.Type.Outs())...)
+			if strings.Contains(string(source), "*concealed) "+method.Name+"(") {
 				continue
 			}
 			for result := range method.Type.Outs() {
 				if texts := textsIn(result, result.String()); result != reflect.TypeFor[error]() && texts != nil {
-					t.Errorf("%s returns the texts %q: wrap it in conceal.go, or add the fields to names", method.Name, texts)
+					t.Errorf("%s returns the texts %q: wrap it in conceal.go, or tag the fields as shown", method.Name, texts)
 				}
 			}
 		}
@@ -82,7 +89,7 @@ func TestEachMethodOfATableWithTextsCallsConceal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for feature, table := range map[string]any{
+		tables := map[string]any{
 			"batches":      batches.TableOf(st),
 			"figures":      figures.TableOf(st),
 			"flowrows":     flowrows.TableOf(st),
@@ -90,23 +97,48 @@ func TestEachMethodOfATableWithTextsCallsConceal(t *testing.T) {
 			"missed":       missedTable,
 			"schedule":     schedule.TableOf(st),
 			"subscription": subscription.TableOf(st),
-		} {
+		}
+		for _, feature := range featuresWithTables(t) {
+			if tables[feature] == nil {
+				t.Errorf("add %s.TableOf to this test, so that it checks the feature's texts", feature)
+			}
+		}
+		for feature, table := range tables {
 			for method, call := range reflect.ValueOf(table).Methods() {
 				name, results := feature+"."+method.Name, resultsWithTexts(call.Type())
 				if len(results) == 0 || slices.Contains(unconcealedInTables, name) {
 					continue
 				}
+				wantTags(t, results...)
 				st.got = nil
 				call.Call(emptyArguments(t, call.Type()))
 				for _, result := range results {
 					if !slices.Contains(st.got, result) && !slices.Contains(st.got, reflect.PointerTo(result)) {
-						t.Errorf("%s returns the texts %q: pass the result to Port.Conceal, or add the fields to names",
+						t.Errorf("%s returns the texts %q: pass the result to Port.Conceal, or tag the fields as shown",
 							name, textsIn(result, result.String()))
 					}
 				}
 			}
 		}
 	})
+}
+
+// featuresWithTables returns the packages that have a function TableOf.
+func featuresWithTables(t *testing.T) (all []string) {
+	paths, _ := filepath.Glob("../internal/feature/*/*.go") // the pattern is valid
+	for _, path := range paths {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(string(source), "\nfunc TableOf(") {
+			all = append(all, filepath.Base(filepath.Dir(path)))
+		}
+	}
+	if all == nil {
+		t.Fatal("no feature was found: correct the path")
+	}
+	return all
 }
 
 // resultsWithTexts includes the arguments that a method can fill in, which are pointers and slices of structs.
@@ -137,7 +169,34 @@ func emptyArguments(t *testing.T, method reflect.Type) (args []reflect.Value) {
 	return args
 }
 
-// textsIn returns the places in a type that can hold other texts than names.
+// wantTags fails the test for each text field whose author hasn't decided who may see it.
+func wantTags(t *testing.T, types ...reflect.Type) {
+	t.Helper()
+	for _, outer := range types {
+		if outer = elementOf(outer); outer.Kind() != reflect.Struct {
+			continue
+		}
+		for field := range outer.Fields() {
+			switch kind := elementOf(field.Type).Kind(); {
+			case !field.IsExported(), visibility(field) == "show", visibility(field) == "hide":
+			case kind == reflect.Struct:
+				wantTags(t, field.Type)
+			case kind == reflect.Map, textsIn(field.Type, "") != nil:
+				t.Errorf(`%s.%s needs a tag: dashboard:"hide" if it can quote a payload or a header, or else dashboard:"show"`,
+					outer, field.Name)
+			}
+		}
+	}
+}
+
+func elementOf(t reflect.Type) reflect.Type {
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	return t
+}
+
+// textsIn returns the places in a type that can hold texts that are not tagged as shown.
 func textsIn(t reflect.Type, place string) (found []string) {
 	switch t.Kind() {
 	case reflect.String, reflect.Uint8, reflect.Interface:
@@ -146,7 +205,7 @@ func textsIn(t reflect.Type, place string) (found []string) {
 		return textsIn(t.Elem(), place)
 	case reflect.Struct:
 		for field := range t.Fields() {
-			if field.IsExported() && !slices.Contains(names, field.Name) {
+			if field.IsExported() && visibility(field) != "show" {
 				found = append(found, textsIn(field.Type, place+"."+field.Name)...)
 			}
 		}
@@ -158,13 +217,14 @@ func TestUnknownFieldsAreHidden(t *testing.T) {
 	t.Parallel()
 	type inner struct{ Text, Empty string }
 	type result struct {
-		Receiver, Excepted, Text string
-		Count                    int
-		Bytes                    []byte
-		Any                      any
-		ByName                   map[string]string
-		List                     []*inner
-		Missing                  *inner
+		Receiver       string `dashboard:"show"`
+		Excepted, Text string
+		Count          int
+		Bytes          []byte
+		Any            any
+		ByName         map[string]string
+		List           []*inner
+		Missing        *inner
 	}
 	const secret = "SECRET"
 	got := []result{{"crm", "own", secret, 7, []byte(secret), secret, map[string]string{"a": secret}, []*inner{{secret, ""}}, nil}}

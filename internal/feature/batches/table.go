@@ -70,11 +70,11 @@ func require(ctx context.Context, db sqldb.Tables) error {
 // Batch is the row of a batch, with its progress.
 type Batch struct {
 	ID            int64
-	Name          string
-	Event         string // the name of the following event
+	Name          string `dashboard:"show"`
+	Event         string `dashboard:"show"` // the name of the following event
 	WaitForFailed bool
-	Ordered       []string // receivers of that event; only a relay that declares them can end the batch
-	Error         string   // why a relay could not end it; empty after the end
+	Ordered       []string `dashboard:"show"` // receivers of that event; only a relay that declares them can end the batch
+	Error         string   `dashboard:"hide"` // why a relay could not end it; empty after the end
 
 	CreatedAt   time.Time
 	CancelledAt time.Time // zero unless it is cancelled; no event follows then

@@ -111,7 +111,7 @@ func (t Table) QueuedSince(ctx context.Context) (map[string]time.Time, error) {
 
 // BusyKey counts the owed deliveries of one key.
 type BusyKey struct {
-	Target        string
+	Target        string `dashboard:"show"`
 	Owed, Running int64
 	FirstDue      time.Time
 }

@@ -98,7 +98,9 @@ func (t Table) Flows(ctx context.Context) ([]flow.State, error) {
 }
 
 // Key names a key of a flow.
-type Key struct{ Target string }
+type Key struct {
+	Target string `dashboard:"show"`
+}
 
 // WaitingKey returns a key that has held deliveries and waits for a reason. Its target is empty if there is none.
 func (t Table) WaitingKey(ctx context.Context, receiver string, reason flow.Reason) (Key, error) {
@@ -138,7 +140,7 @@ func (t Table) Wait(ctx context.Context, receiver, target string) (flow.Wait, er
 
 // Deferral is a deferred key.
 type Deferral struct {
-	Receiver string
+	Receiver string `dashboard:"show"`
 	Key      stored.Key
 }
 

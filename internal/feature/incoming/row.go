@@ -46,7 +46,7 @@ type State struct {
 	WaitingSince time.Time // when the oldest of them was inserted
 	Failed       int64
 	FailedSince  time.Time
-	Error        string // of the oldest failed row
+	Error        string `dashboard:"hide"` // of the oldest failed row
 }
 
 // Filter selects rows. The zero value selects all.
@@ -60,12 +60,12 @@ type Filter struct {
 // Row is a row that is not fired yet.
 type Row struct {
 	ID         int64
-	Name       string
-	Payload    string // cut to 2,000 bytes
-	Headers    string // as it was inserted, cut like Payload
-	DueAt      string // as it was inserted, cut like Payload
+	Name       string `dashboard:"show"`
+	Payload    string `dashboard:"hide"` // cut to 2,000 bytes
+	Headers    string `dashboard:"hide"` // as it was inserted, cut like Payload
+	DueAt      string `dashboard:"show"` // as it was inserted, cut like Payload
 	InsertedAt time.Time
-	Error      string    // why it could not be fired, or empty
+	Error      string    `dashboard:"hide"` // why it could not be fired, or empty
 	RetryAt    time.Time // zero without an error
 }
 

@@ -64,10 +64,10 @@ type Dismissal struct {
 
 // Miss is one event that is wrong for one receiver.
 type Miss struct {
-	Receiver   string
-	Kind       Kind
+	Receiver   string `dashboard:"show"`
+	Kind       Kind   `dashboard:"show"`
 	EventID    int64
-	Event      string
+	Event      string `dashboard:"show"`
 	RecordedAt time.Time
 	Pruned     bool // the event or its payload is deleted; only Read sets it
 }

@@ -19,7 +19,7 @@ import (
 
 // Row is the state of one schedule.
 type Row struct {
-	Name     string
+	Name     string    `dashboard:"show"`
 	Version  int64     // 0 if the row does not exist
 	FiredFor time.Time // the latest time that has fired, by any spec
 	Current  Line      // of the process that started last
@@ -30,10 +30,10 @@ type Row struct {
 
 // Command is an operator's pause of a schedule, or a request to run it now. The zero value is no command.
 type Command struct {
-	By, Reason string
+	By, Reason string `dashboard:"show"`
 	Since      time.Time
 	Until      time.Time // when the pause ends, or when the run has fired; zero if that is open
-	Omitted    string    // why the run has fired no event
+	Omitted    string    `dashboard:"show"` // why the run has fired no event
 }
 
 // IsOpen reports whether there is a command without an end.
@@ -44,7 +44,7 @@ func (c Command) EndsAfter(t time.Time) bool { return c.IsOpen() || c.Until.Afte
 
 // Line is a spec with its first time that has not fired.
 type Line struct {
-	Spec string
+	Spec string `dashboard:"show"`
 	Next time.Time
 }
 

@@ -65,9 +65,9 @@ const (
 
 // Setting has an operator's values. They replace the declared ones until they are reset.
 type Setting struct {
-	Receiver string `json:"-"`
-	Scope    Scope  `json:"scope"`
-	Target   string `json:"target,omitempty"`
+	Receiver string `json:"-" dashboard:"show"`
+	Scope    Scope  `json:"scope" dashboard:"show"`
+	Target   string `json:"target,omitempty" dashboard:"show"`
 
 	// Nil keeps the earlier value. Zero removes the limit, or selects the default burst.
 	// A new rate without a burst gets the default one.
@@ -76,7 +76,7 @@ type Setting struct {
 	Burst       *int     `json:"burst,omitempty"`
 
 	Reset bool      `json:"-"` // delete the values of this scope
-	By    string    `json:"by,omitempty"`
+	By    string    `json:"by,omitempty" dashboard:"show"`
 	Since time.Time `json:"since,omitzero"` // set by the store
 
 	// Pause is only for OneKey. A setting with Pause or Resume changes no limit, and other settings keep the pause.
@@ -86,8 +86,8 @@ type Setting struct {
 
 // Pause stops the claims of one key.
 type Pause struct {
-	By     string    `json:"by"`
-	Reason string    `json:"reason"`
+	By     string    `json:"by" dashboard:"show"`
+	Reason string    `json:"reason" dashboard:"show"`
 	Since  time.Time `json:"since"`
 	Until  time.Time `json:"until,omitzero"` // zero: until it is resumed
 }
@@ -113,7 +113,7 @@ func (s Setting) Over(l limit.Limit) limit.Limit {
 
 // State describes a receiver.
 type State struct {
-	Receiver string
+	Receiver string    `dashboard:"show"`
 	Declared Rules     // by the relay that started last
 	Rules    Rules     // in force: Declared with the settings for Receiver and EachKey
 	Settings []Setting // sorted by scope and target
@@ -129,7 +129,7 @@ type State struct {
 
 // Blocked is an ordered key whose delivery has failed for good.
 type Blocked struct {
-	Target   string
+	Target   string `dashboard:"show"`
 	Delivery int64
 	Behind   int64 // deliveries
 	Since    time.Time
@@ -152,7 +152,7 @@ const (
 
 // Wait is why deliveries wait. The zero value has no reason.
 type Wait struct {
-	Reason   Reason
+	Reason   Reason    `dashboard:"show"`
 	Whole    bool      // the limit is that of the receiver, not of the key
 	Delivery int64     // Order and Failed: the delivery before
 	Until    time.Time // Rate and Deferred

@@ -11,9 +11,9 @@ import (
 // Diagnosis is the state of a server.
 type Diagnosis struct {
 	store.Database
-	ReadOnlySetting string   // the name of the setting, if Database.ReadOnly is true
+	ReadOnlySetting string   `dashboard:"show"` // the name of the setting, if Database.ReadOnly is true
 	FullAt          int      // max_connections, if all of them are in use
-	Warnings        []string // for the status
+	Warnings        []string `dashboard:"show"` // for the status
 
 	// If a session holds the oldest transaction, one of these identifies it.
 	PID        int    // in PostgreSQL

@@ -106,7 +106,7 @@ func (reason NoSession) Error() string { return string(reason) }
 // Ended is the answer of EndedSessions.
 type Ended struct {
 	Now      time.Time // by the database's clock
-	Server   string    // changes with each restart and failover, because these free all locks
+	Server   string    `dashboard:"show"` // changes with each restart and failover, because these free all locks
 	Sessions []int64
 }
 
