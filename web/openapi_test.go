@@ -42,19 +42,19 @@ type schema struct {
 
 type document struct {
 	Paths map[string]struct {
-		Parameters []parameter
+		Parameters []describedParameter
 		Get, Post  *operation
 	}
-	Components struct{ Parameters map[string]parameter }
+	Components struct{ Parameters map[string]describedParameter }
 }
 
-type parameter struct {
+type describedParameter struct {
 	Ref      string `yaml:"$ref"`
 	Name, In string
 }
 
 // names returns the sorted names of the parameters that are not in the path.
-func (d document) names(lists ...[]parameter) (all []string) {
+func (d document) names(lists ...[]describedParameter) (all []string) {
 	for _, p := range slices.Concat(lists...) {
 		if p = cmp.Or(d.Components.Parameters[strings.TrimPrefix(p.Ref, "#/components/parameters/")], p); p.In == "query" {
 			all = append(all, p.Name)
@@ -65,7 +65,7 @@ func (d document) names(lists ...[]parameter) (all []string) {
 }
 
 type operation struct {
-	Parameters []parameter
+	Parameters []describedParameter
 	Responses  map[string]struct {
 		Content map[string]struct{ Schema schema }
 	}
@@ -124,7 +124,7 @@ func TestOpenAPI(t *testing.T) {
 			if v.path == "/remove_schedule" {
 				form.Set("schedule", b.formerSchedule(v.method))
 			}
-			accepted := slices.Sorted(maps.Keys(v.rules()))
+			accepted := slices.Sorted(maps.Keys(v.parameters()))
 			maps.DeleteFunc(form, func(name string, _ []string) bool { return !slices.Contains(accepted, name) })
 			if got := described.names(described.Paths[path].Parameters, operations[route].Parameters); !slices.Equal(got, accepted) {
 				t.Errorf("%s accepts %v, and openapi.yaml has %v", route, accepted, got)

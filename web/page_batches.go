@@ -4,7 +4,25 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
+)
+
+var batchesSection = section{
+	title: "Batches",
+	pages: []view{{
+		path: "/batches", name: "batches", answer: sharingPages(batchPage), back: withoutParameters,
+		accepts: []parameter{batchParam.orEmpty(), openParam.orEmpty(), afterParam.orEmpty()},
+	}},
+	actions: []action{{
+		name: "cancel_batch", do: cancelBatch, Title: "Cancel the batch", Single: true, Destroys: true,
+		accepts: []parameter{batchParam.once(), runningParam.option("Also interrupt its deliveries that are running")},
+	}},
+}
+
+var (
+	batchParam = param("batch", parse.ID)
+	openParam  = param("open", parse.Bool)
 )
 
 // batchList is a page of batches.
@@ -16,8 +34,8 @@ type batchList struct {
 }
 
 func batchPage(r *request) (_ any, err error) {
-	list := &batchList{Open: r.given.open}
-	filter := ops.BatchFilter{ID: r.given.batch, Open: r.given.open, After: r.given.after, Limit: pageSize}
+	list := &batchList{Open: openParam.of(r)}
+	filter := ops.BatchFilter{ID: batchParam.of(r), Open: openParam.of(r), After: afterParam.of(r), Limit: pageSize}
 	if list.Batches, list.Next, err = ops.Batches(r.Context(), r.Store, filter); err != nil {
 		return nil, err
 	}
@@ -30,9 +48,9 @@ func (batchList) Settled(b ops.Batch) int64 { return b.Succeeded + b.Failed + b.
 func (l batchList) Total(b ops.Batch) int64 { return l.Settled(b) + b.Owed }
 
 func cancelBatch(ctx context.Context, r *request, a ops.Action) (Change, error) {
-	if r.given.batch == 0 {
+	if batchParam.of(r) == 0 {
 		return Change{}, refuse("name a batch")
 	}
-	a.Running = r.given.running
-	return changeOf(ops.CancelBatch(ctx, r.Config.Store, r.given.batch, a))
+	a.Running = runningParam.of(r)
+	return changeOf(ops.CancelBatch(ctx, r.Config.Store, batchParam.of(r), a))
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -31,26 +33,67 @@ type Change struct {
 // changeTimeout is long, because a change can concern a million deliveries.
 const changeTimeout = 5 * time.Minute
 
-func actionViews() (all []view) {
-	for name, action := range actions {
-		question := view{
-			method: "GET", path: "/" + name, name: "change", role: action.role, accepts: action.accepts + " reason? dry_run",
-			answer: func(r *request) (any, error) { return r.change(name) },
-		}
-		change := question
-		change.method = "POST"
-		all = append(all, question, change)
+// action is a change that a user previews and then confirms. change.html reads its exported fields.
+type action struct {
+	name    string // its path
+	role    Role   // every action needs at least Operate
+	accepts []parameter
+	// do makes the change, or only counts if a.DryRun is set.
+	do func(ctx context.Context, r *request, a ops.Action) (Change, error)
+
+	Title      string // of its page; defaults to its name
+	Button     string // defaults to the title
+	Hint       string // shown above the button
+	Destroys   bool   // it can't be undone, so the page shows a warning
+	Single     bool   // it changes one named thing, so the page shows no count
+	Uncounted  bool   // its dry run doesn't count, so a user can confirm it even though Count is 0
+	SetsValues bool   // its options are new values rather than a selection
+}
+
+// These parameters mean the same in every action that accepts them.
+var (
+	reasonParam  = textParam("reason")
+	dryRunParam  = param("dry_run", parse.Bool)
+	setParam     = param("set", ops.ParseSet)
+	limitParam   = param("limit", positive)
+	earlyParam   = param("early", parse.Bool)
+	runningParam = param("running", parse.Bool)
+	forParam     = param("for", parse.PositiveDuration)
+
+	earlyOption = earlyParam.option("Run scheduled deliveries now, before they are due")
+	limitOption = limitParam.option("At most this many, oldest first")
+)
+
+// views returns the preview of an action, and the request that confirms it.
+func (a action) views() []view {
+	a.Title = cmp.Or(a.Title, a.name)
+	preview := view{
+		method: http.MethodGet, path: "/" + a.name, name: "change", role: max(a.role, Operate),
+		action: &a, answer: (*request).change,
+		accepts: append([]parameter{reasonParam.orEmpty(), dryRunParam.once()}, a.accepts...),
 	}
-	return all
+	confirm := preview
+	confirm.method = http.MethodPost
+	return []view{preview, confirm}
+}
+
+// Options returns the parameters that the user can change in the preview.
+func (a action) Options() []parameter {
+	return slices.DeleteFunc(slices.Clone(a.accepts), func(p parameter) bool { return p.Label == "" })
+}
+
+// Accepts reports whether the action has a parameter.
+func (a action) Accepts(name string) bool {
+	return slices.ContainsFunc(a.accepts, func(p parameter) bool { return p.Name == name })
 }
 
 // change does an action. A GET only says what the action would change.
-func (r *request) change(name string) (any, error) {
-	dryRun := r.view.method == http.MethodGet || r.given.dryRun
+func (r *request) change() (any, error) {
+	dryRun := r.view.method == http.MethodGet || dryRunParam.of(r)
 	ctx := r.Context()
 	a := ops.Action{
 		By: r.User.Name, Reason: strings.TrimSpace(r.FormValue("reason")), DryRun: dryRun,
-		Set: r.given.set, Early: r.given.early, Waiting: r.given.now,
+		Set: setParam.of(r), Early: earlyParam.of(r),
 	}
 	switch {
 	case !dryRun && a.Reason == "":
@@ -59,13 +102,13 @@ func (r *request) change(name string) (any, error) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 		defer cancel()
-	case r.Form.Has("dry_run") && !r.given.dryRun:
+	case r.Form.Has("dry_run") && !dryRunParam.of(r):
 		return nil, refuse("a GET is always a dry run: use POST")
 	case a.Set == nil:
 		a.Set = new(ops.Set)
 	}
-	c, err := actions[name].do(ctx, r, a)
-	switch others := r.given.set.Len() - c.Count; {
+	c, err := r.view.action.do(ctx, r, a)
+	switch others := setParam.of(r).Len() - c.Count; {
 	case err != nil && c.Count == 0:
 		return nil, err
 	case err != nil:
@@ -77,7 +120,7 @@ func (r *request) change(name string) (any, error) {
 	if c.Note != "" {
 		c.Text += "; " + c.Note
 	}
-	c.Action = name
+	c.Action = r.view.action.name
 	c.DryRun = dryRun
 	c.Fields = r.Form
 	if dryRun {
@@ -89,39 +132,42 @@ func (r *request) change(name string) (any, error) {
 	return r.pageAfter(c), nil
 }
 
-// returnPage matches the pages that can follow an action.
-var returnPage = regexp.MustCompile(`^(batches|deliveries|delivery/\d+|errors|limits|incoming|receiver|schedules)$`)
+// changeOf returns the answer for an action on a key or a schedule.
+func changeOf(effect ops.Effect, err error) (Change, error) {
+	c := Change{Text: strings.Join(append([]string{effect.Text}, effect.Warnings...), "; ")}
+	if effect.Changed {
+		c.Count = 1
+	}
+	return c, err
+}
 
+// pageAfter returns the page that the parameter back names, or else the overview. It never leads to another site.
 func (r *request) pageAfter(c Change) redirect {
-	next := url.Values{"done": {c.Text}}
+	path, query := "", url.Values{}
 	back := r.FormValue("back")
-	if !returnPage.MatchString(back) {
-		back = "" // the overview, and never another site
+	if v, found := returnPage(back); found {
+		path, query = back, v.back(r)
 	}
-	switch back {
-	case "deliveries":
-		next.Set("q", r.search())
-	case "receiver":
-		next.Set("name", r.FormValue("receiver"))
-	}
-	return redirect(back + "?" + next.Encode())
+	query.Set("done", c.Text)
+	return redirect(path + "?" + query.Encode())
 }
 
-// option is a parameter that the page of an action lets the user change.
-type option struct {
-	Name, Label string
-	Checkbox    bool
+// returnPage finds the page with a path, if an action can return to it.
+func returnPage(path string) (view, bool) {
+	for _, v := range views() {
+		if v.back != nil && regexp.MustCompile("^"+strings.ReplaceAll(v.link(), "{id}", `\d+`)+"$").MatchString(path) {
+			return v, true
+		}
+	}
+	return view{}, false
 }
-
-func checkbox(name, label string) option  { return option{Name: name, Label: label, Checkbox: true} }
-func textInput(name, label string) option { return option{Name: name, Label: label} }
 
 // hiddenFields returns the parameters that a form passes on. The form has inputs for the others.
-func hiddenFields(c *Change, inputs []option) url.Values {
+func hiddenFields(c *Change, inputs []parameter) url.Values {
 	fields := maps.Clone(c.Fields)
 	maps.DeleteFunc(fields, func(name string, _ []string) bool {
 		return slices.Contains([]string{"reason", "for", "set", "dry_run"}, name) ||
-			slices.ContainsFunc(inputs, func(o option) bool { return o.Name == name })
+			slices.ContainsFunc(inputs, func(p parameter) bool { return p.Name == name })
 	})
 	return fields
 }

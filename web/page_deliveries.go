@@ -17,9 +17,24 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
+
+var deliveriesSection = section{
+	title: "Deliveries", pages: []view{deliveriesView, deliveryView, attemptView, eventView}, actions: deliveriesActions,
+}
+
+var deliveriesView = view{
+	path: "/deliveries", name: "deliveries", answer: sharingPages(deliveries),
+	accepts: []parameter{
+		textParam("q").orEmpty(), receiverParam.orEmpty(), laneParam.orEmpty(), beforeParam.orEmpty(), payloadParam.orEmpty(),
+	},
+	back: func(r *request) url.Values { return url.Values{"q": {r.search()}} },
+}
+
+var beforeParam = param("before", parse.ID)
 
 // Deliveries is a page of the deliveries, or of the events, that a search finds.
 type Deliveries struct {
@@ -70,7 +85,7 @@ func (r *request) list(search string) (any, error) {
 	}
 	page := &deliveriesPage{Deliveries: Deliveries{At: now, Deliveries: []store.Delivery{}, Note: q.found.Note}}
 	switch {
-	case r.given.before != 0 && (q.id > 0 || q.search != nil):
+	case beforeParam.of(r) != 0 && (q.id > 0 || q.search != nil):
 		return nil, refuse("this search has only one page: leave out before")
 	case q.id > 0:
 		return r.findID(q.id)
@@ -86,10 +101,10 @@ func (r *request) list(search string) (any, error) {
 		return page, err
 	}
 	filter := q.Filter
-	filter.Before = r.given.before
+	filter.Before = beforeParam.of(r)
 	filter.Limit = pageSize
 	page.Deliveries.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
-	if err == nil && r.User.Payloads && (r.given.payload || !r.api) { // as for one delivery, scripts must ask
+	if err == nil && r.User.Payloads && (payloadParam.of(r) || !r.api) { // as for one delivery, scripts must ask
 		err = figures.TableOf(r.Store).AddPayloadStarts(r.Context(), page.Rows())
 	}
 	if err == nil && !r.api {

@@ -2,13 +2,31 @@ package web
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
+)
+
+var (
+	deliveryView = view{
+		path: "/delivery/{id}", name: "delivery", answer: sharingPages(delivery), back: withoutParameters,
+		accepts: []parameter{payloadParam.orEmpty()},
+	}
+	attemptView = view{
+		method: http.MethodPost, path: "/delivery/{id}/attempt", name: "delivery", role: Operate, answer: attempt,
+		accepts: []parameter{reasonParam.orEmpty(), earlyParam.once()},
+	}
+	eventView = view{
+		path: "/event/{id}", name: "event", answer: sharingPages(event), accepts: []parameter{payloadParam.orEmpty()},
+	}
 )
 
 // Delivery is one delivery with all that happened to it.
@@ -28,7 +46,7 @@ func delivery(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	details, err := ops.Delivery(r.Context(), r.Store, id, r.given.payload)
+	details, err := ops.Delivery(r.Context(), r.Store, id, payloadParam.of(r))
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +91,7 @@ func event(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ops.Event(r.Context(), r.Store, id, r.given.payload)
+	return ops.Event(r.Context(), r.Store, id, payloadParam.of(r))
 }
 
 func (r *request) id() (int64, error) {
@@ -83,3 +101,28 @@ func (r *request) id() (int64, error) {
 	}
 	return id, nil
 }
+
+// attempt sends a delivery that is owed or has failed again, and waits for the answer.
+func attempt(r *request) (any, error) {
+	id, err := r.id()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), changeTimeout)
+	defer cancel()
+	action := ops.Action{By: r.User.Name, Reason: cmp.Or(r.FormValue("reason"), "retry now"), Early: earlyParam.of(r)}
+	ended, err := ops.Attempt(ctx, r.Store, id, waybill.Failed, attemptTimeout, action)
+	if err != nil {
+		return nil, err
+	}
+	if r.api {
+		return ended, nil
+	}
+	text := fmt.Sprintf("the attempt has %s", ended.Outcome)
+	if ended.Outcome == "retry" {
+		text = "the attempt failed: " + ops.Brief(ended.Error)
+	}
+	return redirect(fmt.Sprintf("delivery/%d?%s", id, url.Values{"done": {text}}.Encode())), nil
+}
+
+const attemptTimeout = 30 * time.Second

@@ -8,6 +8,14 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+var errorsSection = section{
+	title: "Errors",
+	pages: []view{{
+		path: "/errors", name: "errors", answer: sharing(failures), back: withoutParameters,
+		accepts: []parameter{textParam("since").orEmpty(), receiverParam.orEmpty(), laneParam.orEmpty()},
+	}},
+}
+
 // Errors are the causes of failed attempts.
 type Errors struct {
 	At       time.Time   `json:"at"`

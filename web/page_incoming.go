@@ -4,8 +4,26 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 )
+
+var incomingSection = section{
+	title: "Incoming",
+	pages: []view{{
+		path: "/incoming", name: "incoming", answer: sharingPages(incomingRows), back: withoutParameters,
+		accepts: []parameter{idParam.repeated(), failedParam.orEmpty(), afterParam.orEmpty(), payloadParam.orEmpty()},
+	}},
+	actions: []action{{
+		name: "retry_incoming", do: retryIncoming, Title: "Retry",
+		accepts: []parameter{idParam.repeated(), setParam.once(), limitOption},
+	}, {
+		name: "delete_incoming", do: deleteIncoming, role: Administer, Title: "Delete", Destroys: true,
+		accepts: []parameter{idParam.repeated(), failedParam.once(), setParam.once(), limitOption},
+	}},
+}
+
+var failedParam = param("failed", parse.Bool)
 
 // incomingList is a page of the rows that programs have inserted with SQL, and that no relay has fired yet.
 type incomingList struct {
@@ -19,14 +37,14 @@ type incomingList struct {
 }
 
 func (r *request) incomingFilter() ops.IncomingFilter {
-	return ops.IncomingFilter{IDs: r.given.ids, Failed: r.given.failed, After: r.given.after, Limit: r.given.limit}
+	return ops.IncomingFilter{IDs: idParam.allOf(r), Failed: failedParam.of(r), After: afterParam.of(r), Limit: limitParam.of(r)}
 }
 
 func incomingRows(r *request) (_ any, err error) {
 	filter := r.incomingFilter()
 	filter.Limit = pageSize
 	list := &incomingList{Failed: filter.Failed}
-	if list.Rows, list.Next, err = ops.ListIncoming(r.Context(), r.Store, filter, r.given.payload); err != nil {
+	if list.Rows, list.Next, err = ops.ListIncoming(r.Context(), r.Store, filter, payloadParam.of(r)); err != nil {
 		return nil, err
 	}
 	if !r.api {

@@ -11,6 +11,12 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+var overviewSection = section{
+	title:   "Overview",
+	pages:   []view{{path: "/{$}", name: "overview", answer: overview, accepts: []parameter{textParam("range").orEmpty()}}},
+	actions: overviewActions,
+}
+
 // Overview is the first page: what is wrong, how fast work flows, and where it waits. All its counts of
 // deliveries come from one report, so that they agree.
 type Overview struct {

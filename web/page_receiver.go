@@ -3,12 +3,19 @@ package web
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
+
+var receiverView = view{
+	path: "/receiver", name: "receiver", answer: receiver,
+	accepts: []parameter{textParam("name").once(), textParam("range").orEmpty()},
+	back:    func(r *request) url.Values { return url.Values{"name": {r.FormValue("receiver")}} },
+}
 
 // receiverPage is the page of one receiver. Its name is a parameter, because a path cannot have every name.
 type receiverPage struct {

@@ -10,6 +10,14 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+var receiversSection = section{title: "Receivers", pages: []view{receiversView, receiverView}, actions: receiversActions}
+
+var receiversView = view{
+	path: "/receivers", name: "receivers", answer: lastSuccesses, accepts: []parameter{quietForParam.orEmpty()},
+}
+
+var quietForParam = param("quiet_for", parse.PositiveDuration)
+
 // successes is the page with the backlog and the last success of each receiver, or of the quiet ones.
 type successes struct {
 	At        time.Time     `json:"at"`
@@ -25,18 +33,12 @@ type receiverRow struct {
 	State  *ops.Receiver `json:"-"`
 }
 
-func lastSuccesses(r *request) (_ any, err error) {
-	var quietFor time.Duration
-	if text := r.FormValue("quiet_for"); text != "" {
-		if quietFor, err = parse.PositiveDuration(text); err != nil {
-			return nil, refuse("quiet_for=%.100s: %w", text, err)
-		}
-	}
+func lastSuccesses(r *request) (any, error) {
 	o, err := r.currentOverview()
 	if err != nil {
 		return nil, err
 	}
-	return sharing(func(r *request) (any, error) { return r.readSuccesses(o.whole, quietFor) })(r)
+	return sharing(func(r *request) (any, error) { return r.readSuccesses(o.whole, quietForParam.of(r)) })(r)
 }
 
 func (r *request) readSuccesses(report *ops.Report, quietFor time.Duration) (*successes, error) {
@@ -58,20 +60,4 @@ func (r *request) readSuccesses(report *ops.Report, quietFor time.Duration) (*su
 		s.Receivers = append(s.Receivers, rows[key])
 	}
 	return s, err
-}
-
-// limitList is the page with the limits of one receiver, or of all that have some.
-type limitList struct {
-	At       time.Time        `json:"at"`
-	Receiver string           `json:"receiver,omitempty"` // if the limits are only those of one
-	Limits   []ops.LimitState `json:"limits"`
-}
-
-func limits(r *request) (_ any, err error) {
-	list := &limitList{Receiver: r.FormValue("receiver")}
-	if list.Limits, err = ops.Limits(r.Context(), r.Store, list.Receiver); err != nil {
-		return nil, err
-	}
-	list.At, err = r.Store.Now(r.Context())
-	return list, err
 }

@@ -8,6 +8,26 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+var schedulesSection = section{
+	title: "Schedules",
+	pages: []view{{path: "/schedules", name: "schedules", answer: sharingPages(schedules), back: withoutParameters}},
+	actions: []action{{
+		name: "run_schedule", do: onSchedule(ops.RunSchedule), Title: "Run now", Single: true,
+		accepts: []parameter{scheduleParam.once()},
+	}, {
+		name: "pause_schedule", do: pauseSchedule, Title: "Pause", Single: true,
+		accepts: []parameter{scheduleParam.once(), forParam.orEmpty()},
+	}, {
+		name: "resume_schedule", do: onSchedule(ops.ResumeSchedule), Title: "Resume", Single: true,
+		accepts: []parameter{scheduleParam.once()},
+	}, {
+		name: "remove_schedule", do: onSchedule(ops.RemoveSchedule), Title: "Remove", Single: true, Destroys: true,
+		accepts: []parameter{scheduleParam.once()},
+	}},
+}
+
+var scheduleParam = textParam("schedule")
+
 // scheduleList is the page with all schedules.
 type scheduleList struct {
 	At        time.Time      `json:"at"`
@@ -37,7 +57,7 @@ func onSchedule(
 
 func pauseSchedule(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	pause := func(ctx context.Context, st store.Store, name string, a ops.Action) (ops.Effect, error) {
-		return ops.PauseSchedule(ctx, st, name, r.given.pauseFor, a)
+		return ops.PauseSchedule(ctx, st, name, forParam.of(r), a)
 	}
 	return onSchedule(pause)(ctx, r, a)
 }

@@ -19,6 +19,22 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
+var sizingSection = section{
+	title: "Sizing",
+	pages: []view{
+		{path: "/sizing", name: "sizing", answer: sharing(lanes)},
+		{path: "/sizing/{lane}", name: "sizing_lane", answer: sharing(lane), accepts: planParameters()},
+	},
+}
+
+func planParameters() []parameter {
+	all := []parameter{textParam("no_window").orEmpty()}
+	for _, s := range sliders(advice.Question{}) {
+		all = append(all, textParam(s.Name).orEmpty())
+	}
+	return all
+}
+
 // Lane compares how long messages of a lane wait in the queue with its queue lease.
 type Lane struct {
 	advice.Lane

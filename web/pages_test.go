@@ -114,7 +114,7 @@ func TestLinks(t *testing.T) {
 			}
 			seen[page.String()] = true
 			below, found := strings.CutPrefix(page.String(), "/waybill/")
-			if strings.HasSuffix(below, "/attempt") || actions[below].do != nil { // only with the fields of a form
+			if strings.HasSuffix(below, "/attempt") || isAction(below) { // only with the fields of a form
 				continue
 			}
 			got := b.get("ada", below)

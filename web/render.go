@@ -51,6 +51,7 @@ var templates = func() map[string]*template.Template {
 	return all
 }()
 
+// functions are available in every template. For something that only one page needs, add a method to its data instead.
 var functions = template.FuncMap{
 	"span":     func(seconds float64) string { return ops.Span(time.Duration(seconds * float64(time.Second))) },
 	"since":    func(now, at time.Time) string { return ops.Span(now.Sub(at)) },
@@ -68,8 +69,6 @@ var functions = template.FuncMap{
 	"title":    func(word string) string { return strings.ToUpper(word[:1]) + word[1:] },
 	"process":  ops.ProcessName,
 	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
-	"options":  func(action string) []option { return actions[action].options },
-	"verb":     func(action string) string { return cmp.Or(actions[action].title, action) },
 	"hidden":   hiddenFields,
 	"checked":  func(text string) (bool, error) { return parse.Bool(cmp.Or(text, "false")) },
 	"curve":    curve,
@@ -106,7 +105,8 @@ type page struct {
 	Name    string
 	User    User
 	Query   string
-	Done    string // what an action has done
+	Done    string  // what an action has done
+	Action  *action // on the page that confirms one
 	Data    any
 	Error   template.HTML
 	Status  int
@@ -122,28 +122,19 @@ type row struct {
 	Value any
 }
 
-// section is a link of the navigation.
-type section struct {
+// sectionLink is a link of the navigation.
+type sectionLink struct {
 	Title, Path string
 	Current     bool
 }
 
-// Sections returns the navigation. A page is in the section that lists the name of its template.
-func (p page) Sections() []section {
-	link := func(title, path string, pages ...string) section {
-		return section{Title: title, Path: path, Current: slices.Contains(pages, p.Name)}
+// Sections returns the navigation.
+func (p page) Sections() (all []sectionLink) {
+	for _, s := range sections {
+		current := slices.ContainsFunc(s.pages, func(v view) bool { return v.name == p.Name })
+		all = append(all, sectionLink{Title: s.title, Path: s.pages[0].link(), Current: current})
 	}
-	return []section{
-		link("Overview", "", "overview"),
-		link("Deliveries", "deliveries", "deliveries", "delivery", "event"),
-		link("Errors", "errors", "errors"),
-		link("Receivers", "receivers", "receivers", "receiver"),
-		link("Schedules", "schedules", "schedules"),
-		link("Batches", "batches", "batches"),
-		link("Incoming", "incoming", "incoming"),
-		link("Limits", "limits", "limits"),
-		link("Sizing", "sizing", "sizing", "sizing_lane"),
-	}
+	return all
 }
 
 // redirect is the page, relative to the overview, that follows.
@@ -168,7 +159,8 @@ func (r *request) write(w http.ResponseWriter, data any, err error) {
 func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	p := page{
 		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.search(), Done: r.FormValue("done"), Data: data,
-		Refresh: r.Method == http.MethodGet && r.view.name != "change", // it has fields to fill in
+		Action:  r.view.action,
+		Refresh: r.Method == http.MethodGet && r.view.action == nil, // an action has fields to fill in
 	}
 	name := r.view.name
 	status := statusOf(err)

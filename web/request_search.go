@@ -43,7 +43,7 @@ type query struct {
 // search returns the parameter q, with the parameter receiver as one more word.
 func (r *request) search() string {
 	text := r.FormValue("q")
-	_, searches := r.view.rules()["q"]
+	_, searches := r.view.parameters()["q"]
 	if key := r.FormValue("receiver"); searches && key != "" && !slices.Contains(splitWords(text), "receiver:"+key) {
 		return strings.TrimSpace(toReceiver(key) + " " + text)
 	}

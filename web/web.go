@@ -16,7 +16,7 @@
 // # Source files
 //
 // The files follow a request: web.go finds the user and the view, request_*.go read the input, page_*.go get the
-// data or do an action, and render.go writes the answer.
+// data or do an action, and render.go writes the answer. To add a page, start at pages.go.
 package web
 
 import (
@@ -120,45 +120,6 @@ func (d *dashboard) routes() map[string]http.HandlerFunc {
 	return all
 }
 
-// view is a page, and the same data as JSON.
-type view struct {
-	method  string
-	path    string // as package http writes patterns
-	name    string // of the template
-	role    Role
-	answer  func(*request) (any, error)
-	accepts string // the names of its parameters, each with its rule
-}
-
-// views returns all pages.
-func views() []view {
-	return append(actionViews(),
-		readPage("/{$}", "overview", overview, "range?"),
-		readPage("/deliveries", "deliveries", sharingPages(deliveries), "q? receiver? lane? before? payload?"),
-		readPage("/delivery/{id}", "delivery", sharingPages(delivery), "payload?"),
-		view{
-			method: "POST", path: "/delivery/{id}/attempt", name: "delivery", role: Operate,
-			answer: attempt, accepts: "reason? early",
-		},
-		readPage("/event/{id}", "event", sharingPages(event), "payload?"),
-		readPage("/incoming", "incoming", sharingPages(incomingRows), "id+ failed? after? payload?"),
-		readPage("/errors", "errors", sharing(failures), "since? receiver? lane?"),
-		readPage("/receivers", "receivers", lastSuccesses, "quiet_for?"),
-		readPage("/receiver", "receiver", receiver, "name range?"),
-		readPage("/schedules", "schedules", sharingPages(schedules), ""),
-		readPage("/batches", "batches", sharingPages(batchPage), "batch? open? after?"),
-		readPage("/limits", "limits", sharingPages(limits), "receiver?"),
-		readPage("/sizing", "sizing", sharing(lanes), ""),
-		readPage("/sizing/{lane}", "sizing_lane", sharing(lane),
-			"backlog? workers? run? within? arrivals? rate_limit? outage? p50? p99? receiver_count? processes? no_window?"),
-	)
-}
-
-// readPage returns a view that changes nothing, and that every user may see.
-func readPage(path, name string, answer func(*request) (any, error), accepts string) view {
-	return view{method: "GET", path: path, name: name, role: Read, answer: answer, accepts: accepts}
-}
-
 func (d *dashboard) unknownPage(w http.ResponseWriter, r *http.Request) {
 	if user, known := d.user(w, r); known {
 		err := fail(http.StatusNotFound, "there is no page %s: correct the address", r.PathValue("page"))
@@ -172,9 +133,9 @@ type request struct {
 	*dashboard
 	User  User
 	view  view
-	api   bool        // the answer is JSON
-	Store store.Store // as the user may see it
-	given parameters
+	api   bool             // the answer is JSON
+	Store store.Store      // as the user may see it
+	given map[string][]any // the parsed parameters by name, for typed.of
 }
 
 func (d *dashboard) newRequest(r *http.Request, user User, v view, api bool) *request {
@@ -253,14 +214,14 @@ func (r *request) answer(w http.ResponseWriter) (any, error) {
 	if err := r.readParameters(); err != nil {
 		return nil, err
 	}
-	if r.given.payload && !r.User.Payloads {
+	if payloadParam.of(r) && !r.User.Payloads {
 		return nil, fail(http.StatusForbidden, "%s may not see payloads", r.User.Name)
 	}
 	if r.Method == http.MethodPost {
 		defer r.shared.forget() // the next page shows the change
 	}
 	limit := timeout
-	if r.view.name == "change" {
+	if r.view.action != nil {
 		limit = changeTimeout
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), limit)

@@ -1,0 +1,152 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/selection"
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+var deliveriesActions = []action{{
+	name: "retry", do: retry,
+	accepts: selecting(lostParam.once(), nowParam.option("Also those that wait for their next attempt"), earlyOption),
+}, {
+	name: "cancel", do: cancel, Destroys: true,
+	accepts: selecting(runningParam.option("Also interrupt those that are running")),
+}}
+
+var (
+	nowParam     = param("now", parse.Bool)
+	lostParam    = param("lost", parse.Bool)
+	firstParam   = param("first", parse.Time)
+	lastParam    = param("last", parse.Time)
+	exampleParam = param("example", parse.ID)
+)
+
+// selecting adds the parameters that select deliveries to those of an action.
+func selecting(own ...parameter) []parameter {
+	return append(own, textParam("q").orEmpty(), idParam.repeated(), receiverParam.once(), laneParam.once(),
+		textParam("cause").once(), firstParam.once(), lastParam.once(), exampleParam.once(), setParam.once(), limitOption)
+}
+
+// filter returns the deliveries that a form concerns: those that are marked, those that failed for
+// one cause, or all that match. st is the store in which to select them.
+func (r *request) filter(ctx context.Context) (st store.Store, q query, err error) {
+	now, err := r.Store.Now(ctx)
+	if err != nil {
+		return nil, q, err
+	}
+	q, err = r.query(now)
+	q.IDs, q.Limit = idParam.allOf(r), limitParam.of(r)
+	switch {
+	case err != nil:
+	case q.search != nil || q.id > 0:
+		err = refuse("mark deliveries, or search with words such as status:failed")
+	case r.Form.Has("cause"):
+		q.Status = cmp.Or(q.Status, waybill.Failed)
+		if q.IDs != nil || q.Status != waybill.Failed || q.State != "" {
+			return nil, q, refuse("cause selects failed deliveries: leave out id and status")
+		}
+		q.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
+	case q.State == "" && slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
+		err = refuse("first, last and example need cause")
+	}
+	return r.storeToSelect(q), q, err
+}
+
+// storeToSelect returns a store that reads payloads only if it must compare errors with a search.
+func (r *request) storeToSelect(q query) store.Store {
+	if q.Error == "" {
+		return r.Config.Store
+	}
+	return r.Store
+}
+
+// failedWith returns the deliveries of a row on the page of errors.
+func (r *request) failedWith(ctx context.Context, receiver, shown string) (ids []int64, err error) {
+	st := r.Store
+	cause := shown
+	if c, conceals := st.(*concealed); conceals && exampleParam.of(r) != 0 {
+		st = c.Store
+		if cause, err = c.wholeError(ctx, exampleParam.of(r), shown); err != nil {
+			return nil, err
+		}
+	}
+	ids, err = ops.FailedBetween(ctx, st, receiver, cause, firstParam.of(r), lastParam.of(r))
+	if err == nil && len(ids) == 0 {
+		err = fail(http.StatusNotFound, "no delivery has failed with this error: %s", ops.Brief(shown))
+	}
+	return ids, err
+}
+
+func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) {
+	st, filter, err := r.filter(ctx)
+	if err != nil {
+		return c, err
+	}
+	a.Waiting = nowParam.of(r)
+	if a.Waiting && filter.Status.Settled() {
+		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", filter.Status)
+	}
+	selection.ForRetry(&filter.Filter, &a)
+	a.Lost = lostParam.of(r)
+	c.Count, err = ops.Retry(ctx, st, filter.Filter, a)
+	c.Text = subject(a, c.Count, "", filter.Receiver) + " sent again"
+	if filter.Receiver != "" && c.Count > 0 && err == nil {
+		if why, _, err := ops.Paused(ctx, r.Store, filter.Receiver); err == nil && why != "" {
+			c.Text += " later, because " + why
+		}
+	}
+	if a.Lost && c.Count > 0 {
+		c.Text += "; a worker that is only cut off could still be running them"
+	}
+	c.Text += earlyText(a)
+	c.Note = filter.found.Note
+	return c, err
+}
+
+func earlyText(a ops.Action) string {
+	if a.Early {
+		return "; scheduled deliveries " + tense(a, "run", "would run") + " before they are due"
+	}
+	return ""
+}
+
+func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	st, filter, err := r.filter(ctx)
+	if err != nil {
+		return Change{}, err
+	}
+	selection.ForCancel(&filter.Filter, &a)
+	a.Running = runningParam.of(r)
+	offersInterruption := !a.Running && a.DryRun && !r.api
+	onlyRuns := Change{Note: "these deliveries are running: to cancel them, choose below to interrupt their runs"}
+	if offersInterruption && filter.Status == waybill.Running {
+		return onlyRuns, nil
+	}
+	n, busy, err := ops.Cancel(ctx, st, filter.Filter, a)
+	if offersInterruption && n == 0 && busy > 0 {
+		return onlyRuns, err
+	}
+	text := subject(a, n, "", filter.Receiver) + " cancelled"
+	if busy > 0 && a.Running {
+		text += fmt.Sprintf(" or interrupted; %d running, and a run that still succeeds stays a success", busy)
+	} else if busy > 0 {
+		text += fmt.Sprintf("; %d running, which %s", busy, tense(a, "go on", "would go on"))
+	}
+	if busy > 0 {
+		text += "; " + advice.StillRunning(a.Running)
+	}
+	if filter.own.DedupeKey != "" && n > 0 {
+		text += "; " + advice.KeyStaysInUse
+	}
+	return Change{Count: n, Text: text, Note: filter.found.CancelNote()}, err
+}

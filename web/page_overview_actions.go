@@ -1,0 +1,69 @@
+package web
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+var overviewActions = []action{{
+	name: "dismiss", do: dismiss,
+	accepts: []parameter{textParam("kind").once(), receiverParam.once(), textParam("event_name").once(), setParam.once()},
+}, {
+	name: "prune", do: prune, role: Administer, Destroys: true,
+	accepts: []parameter{
+		setParam.once(), olderThanParam.once(),
+		keepParam.option("Keep settled events for this long; empty for the configured time, by default 30d"),
+		limitOption,
+		batchSizeParam.option("Rows in each transaction"),
+	},
+}}
+
+var (
+	keepParam      = param("keep", parse.PositiveDuration)
+	olderThanParam = param("older_than", parse.PositiveDuration)
+	batchSizeParam = param("batch_size", positive)
+)
+
+func dismiss(ctx context.Context, r *request, a ops.Action) (_ Change, err error) {
+	kind, receiver, event := r.FormValue("kind"), r.FormValue("receiver"), r.FormValue("event_name")
+	n, which := 0, " of "+cmp.Or(receiver, "all receivers")
+	switch {
+	case event == "":
+		n, err = ops.Dismiss(ctx, r.Config.Store, kind, receiver, a)
+	case kind != "unmatched" || receiver != "":
+		return Change{}, refuse("event_name is only for the kind unmatched, and excludes receiver")
+	default:
+		n, err = ops.DismissUnmatched(ctx, r.Config.Store, event, false, a)
+		which = " named " + event
+	}
+	events := words.Count(n, "event", "events") + which
+	text := fmt.Sprintf("the status %s reporting %s, and no delivery %s created",
+		tense(a, "stops", "would stop"), events, tense(a, "is", "would be"))
+	return Change{Count: n, Text: text}, err
+}
+
+func prune(ctx context.Context, r *request, a ops.Action) (Change, error) {
+	if r.Form.Has("older_than") {
+		if r.Form.Has("keep") {
+			return Change{}, refuse("keep and older_than mean the same: remove one")
+		}
+		r.Form["keep"] = r.Form["older_than"] // the page has one input for both
+		r.Form.Del("older_than")
+	}
+	keep := cmp.Or(keepParam.of(r), olderThanParam.of(r), max(r.Store.Info().Keep, 0), store.DefaultKeep)
+	pruned, err := ops.PruneInBatches(ctx, r.Config.Store, keep, limitParam.of(r), batchSizeParam.of(r), a)
+	c := Change{Count: int(pruned.Events), Text: counted(a, pruned.Events, "event", "events") + " deleted"}
+	if pruned.Payloads > 0 {
+		c.Text += ", and the payload of " + words.Count(pruned.Payloads, "other event", "other events")
+	}
+	if keep := r.FormValue("keep"); parse.AsMonths(keep) != "" {
+		c.Text += fmt.Sprintf("; %s means minutes: write %s for months", parse.Trim(keep), parse.AsMonths(keep))
+	}
+	return c, err
+}
