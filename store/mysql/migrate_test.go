@@ -91,9 +91,9 @@ func TestMigrateRepairsACounter(t *testing.T) {
 func TestOpenRefusesDamagedTables(t *testing.T) {
 	t.Parallel()
 	for damage, want := range map[string][]string{
-		`ALTER TABLE waybill_tally ENGINE = MyISAM`: {"waybill_tally has the engine MyISAM", "ALTER TABLE waybill_tally ENGINE = InnoDB"},
-		`DROP TABLE waybill_history`:                {"they lack waybill_history", "finish the restore"},
-		`UPDATE waybill_version SET version = 99`:   {`unknown version "99"`},
+		`ALTER TABLE waybill_tally ENGINE = MyISAM`:                            {"waybill_tally has the engine MyISAM", "ALTER TABLE waybill_tally ENGINE = InnoDB"},
+		`DROP TABLE waybill_history`:                                           {"they lack waybill_history", "finish the restore"},
+		`DELETE FROM waybill_version; INSERT INTO waybill_version VALUES (99)`: {`unknown version "99"`},
 	} {
 		inShop(t, damage, func(s *shop) {
 			services.MySQLExec(s.T, s.url, damage)
