@@ -26,6 +26,7 @@ type Incident struct {
 	setups    []Setup // defaults to all
 	flow      *waybill.Flow
 	subscribe bool
+	ownServer string // the only kind of database that can have the problem; begin moves the shop there
 	begin     func(s *Shop)
 	// repair is what the advice asks for outside of Waybill, such as the start of a queue's server.
 	repair func(s *Shop)

@@ -31,6 +31,12 @@ var _ = register([]Incident{{
 	Kind: problem.BatchOverdue, Cause: "an error", setups: ordinary,
 	begin: func(s *Shop) {
 		s.startBatch()
+		if s.server != nil { // the trigger only works in SQLite
+			s.Exec(`ALTER TABLE waybill_event ADD CONSTRAINT refuse CHECK (name = '')`)
+			endBatches(s)
+			s.Exec(`ALTER TABLE waybill_event DROP CONSTRAINT refuse`)
+			return
+		}
 		s.Exec(`CREATE TRIGGER refuse BEFORE INSERT ON waybill_event BEGIN SELECT RAISE(ABORT, 'no new events'); END`)
 		endBatches(s)
 	},

@@ -44,7 +44,7 @@ SELECT datname, pid, usename, application_name, backend_type, backend_xid, backe
 DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = public, pg_catalog', current_database()); END $$`
 
 var _ = register([]Incident{{
-	Kind: problem.NoStandby, Cause: "it has never started", setups: nameless,
+	Kind: problem.NoStandby, Cause: "it has never started", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
 		s.moveTo(services.OwnPostgres(s.t).URL)
 		s.fire(1)
@@ -58,7 +58,7 @@ var _ = register([]Incident{{
 	begin: fireAgo(time.Minute, func(s *Shop) { s.relay.Queue.Refused = "database or disk is full (13)" }), repair: redeploy,
 	Advice: []Advice{{Command: "status --watch", Shows: "disk is full"}},
 }, {
-	Kind: problem.RowSecurity, Cause: "a policy", setups: nameless,
+	Kind: problem.RowSecurity, Cause: "a policy", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
 		s.moveTo(services.Postgres(s.t))
 		role, _ := services.PostgresRole(s.t, s.URL)
@@ -69,7 +69,7 @@ var _ = register([]Incident{{
 	},
 	Advice: []Advice{{Command: "psql"}},
 }, {
-	Kind: problem.OldTransaction, Cause: "a report", setups: nameless,
+	Kind: problem.OldTransaction, Cause: "a report", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
 		url := services.Postgres(s.t)
 		services.PostgresExec(s.t, url, ageTransactions)

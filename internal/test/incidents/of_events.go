@@ -33,7 +33,7 @@ func subscribeAgo(age time.Duration, change func(s *Shop)) func(*Shop) {
 func insert(s *Shop) {
 	s.ago(2 * time.Minute)
 	s.Exec(`INSERT INTO waybill_incoming (name, payload, inserted_at) VALUES (?, '"acme"', ?)`,
-		eventName, s.now().UnixMicro())
+		eventName, s.now())
 }
 
 var _ = register([]Incident{{
@@ -81,7 +81,7 @@ var _ = register([]Incident{{
 			Key: "other", Event: "other", Run: func(context.Context, *waybill.Delivery) error { return nil },
 		})
 		incoming.New(s.open(earlier), waybill.DefaultLane, quiet).Once(s.t.Context())
-		beforeProcesses := s.now().Add(-11 * day).UnixMicro()
+		beforeProcesses := s.now().Add(-11 * day)
 		s.Exec(`UPDATE waybill_event SET recorded_at = ?`, beforeProcesses)
 		s.Exec(`UPDATE waybill_missed SET recorded_at = ?`, beforeProcesses)
 	},
@@ -164,7 +164,7 @@ var _ = register([]Incident{{
 	Kind: problem.IncomingFailed, Cause: "a missing table", setups: nameless,
 	begin: func(s *Shop) {
 		insert(s)
-		s.Exec(`UPDATE waybill_incoming SET error = 'no such table', retry_at = ?`, time.Now().Add(time.Hour).UnixMicro())
+		s.Exec(`UPDATE waybill_incoming SET error = 'no such table', retry_at = ?`, time.Now().Add(time.Hour))
 	},
 	repair: after(time.Hour),
 	Advice: []Advice{{Command: "incoming --failed", Shows: "no such table"}},
@@ -175,7 +175,8 @@ var _ = register([]Incident{{
 }, {
 	Kind: problem.Clock, Cause: "alongside a scheduled delivery", setups: nameless,
 	begin: fireAgo(-day, func(s *Shop) {
-		s.Exec(`UPDATE waybill_delivery SET due_at = ?1, available_at = ?1 WHERE id = 2`, s.now().Add(day).UnixMicro())
+		tomorrow := s.now().Add(day)
+		s.Exec(`UPDATE waybill_delivery SET due_at = ?, available_at = ? WHERE id = 2`, tomorrow, tomorrow)
 	}),
 	Advice: []Advice{{Command: "retry --early 1", Delivers: 1}},
 }})

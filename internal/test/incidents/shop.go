@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -39,6 +39,8 @@ type Shop struct {
 	outbox   *waybillasynq.Outbox
 	files    []*sqlite.Store // all that have opened the file
 	path     string
+	server   *stores.Database // replaces the file, unless it is nil
+	secret   string           // see BeginOn
 
 	offset        time.Duration // of the clock
 	relay, worker store.Process
@@ -61,10 +63,17 @@ var quiet = slog.New(slog.DiscardHandler)
 // Begin returns a new shop in which the incident has happened.
 func (i Incident) Begin(t *testing.T, setup Setup) *Shop {
 	t.Helper()
-	s := &Shop{Setup: setup, Receiver: setup.Name, t: t, incident: i, stock: setup.outbox}
-	s.path = filepath.Join(t.TempDir(), "waybill.db")
-	s.URL = "sqlite:" + s.path
-	s.must(os.WriteFile(s.path, s.emptyFile(), 0o600))
+	return i.beginIn(t, &Shop{}, setup)
+}
+
+func (i Incident) beginIn(t *testing.T, s *Shop, setup Setup) *Shop {
+	t.Helper()
+	s.Setup, s.Receiver, s.t, s.incident, s.stock = setup, setup.Name, t, i, setup.outbox
+	if s.server == nil {
+		s.path = filepath.Join(t.TempDir(), "waybill.db")
+		s.URL = "sqlite:" + s.path
+		s.must(os.WriteFile(s.path, s.emptyFile(), 0o600))
+	}
 	s.program = s.open(s.Registry())
 	if setup.outbox {
 		s.openOutbox()
@@ -76,7 +85,7 @@ func (i Incident) Begin(t *testing.T, setup Setup) *Shop {
 	if s.stock {
 		s.Operator = s.open(s.OperatorRegistry())
 	}
-	if s.isSQLite() {
+	if i.ownServer == "" {
 		s.at(0)
 	}
 	s.delivered.Store(0)
@@ -100,8 +109,11 @@ func (s *Shop) emptyFile() []byte {
 	return migrated.content
 }
 
-// open opens the file for one more program.
-func (s *Shop) open(reg *waybill.Registry) *sqlite.Store {
+// open opens the store for one more program.
+func (s *Shop) open(reg *waybill.Registry) store.Store {
+	if s.server != nil {
+		return s.server.Open(reg)
+	}
 	st := sqlitetest.File(s.t, s.path, reg)
 	st.SetClockOffset(s.offset)
 	s.files = append(s.files, st)
@@ -163,15 +175,6 @@ func (s *Shop) must(err error) {
 	}
 }
 
-// Exec runs a statement in the SQLite file.
-func (s *Shop) Exec(statement string, args ...any) {
-	s.t.Helper()
-	_, err := s.files[0].DB().ExecContext(s.t.Context(), statement, args...)
-	s.must(err)
-}
-
-func (s *Shop) isSQLite() bool { return strings.HasPrefix(s.URL, "sqlite:") }
-
 func (s *Shop) now() time.Time { return time.Now().Add(s.offset) }
 
 // startProcesses gives the shop a healthy relay and worker. It also undoes all changes to them.
@@ -197,6 +200,9 @@ func (s *Shop) startProcesses() {
 // started long ago. Their heartbeats are in the future, so that they stay alive on a slow machine.
 func (s *Shop) at(offset time.Duration) {
 	s.offset = offset
+	if s.server != nil {
+		s.server.SetClockOffset(offset)
+	}
 	for _, st := range s.files {
 		st.SetClockOffset(offset)
 	}
@@ -205,7 +211,7 @@ func (s *Shop) at(offset time.Duration) {
 		s.must(s.program.Heartbeat(s.t.Context(), *process))
 	}
 	s.Exec(`UPDATE waybill_process SET started_at = ?, seen_at = ? WHERE id LIKE 'host:%'`,
-		time.Now().Add(-10*day).UnixMicro(), s.now().Add(time.Hour).UnixMicro())
+		time.Now().Add(-10*day), s.now().Add(time.Hour))
 }
 
 func (s *Shop) ago(age time.Duration) { s.at(-age) }

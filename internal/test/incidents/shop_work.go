@@ -26,11 +26,11 @@ var (
 	deferred  = store.Ack{Status: waybill.Pending, Error: "deferred for 1h0m0s", Wait: time.Hour, Deferred: true}
 )
 
-// Work does what a relay and a worker do until nothing is due. Each run succeeds. A shop in PostgreSQL has no
+// Work does what a relay and a worker do until nothing is due. Each run succeeds. A shop on its own server has no
 // processes, so it does nothing.
 func (s *Shop) Work() {
 	s.t.Helper()
-	if !s.isSQLite() || len(s.held) >= slots {
+	if s.incident.ownServer != "" || len(s.held) >= slots {
 		return
 	}
 	ctx := s.t.Context()
@@ -134,6 +134,9 @@ func (s *Shop) end(claims []waybill.Message, ack store.Ack) {
 	if len(claims) == 0 {
 		return
 	}
+	if ack.Error != "" && s.secret != "" {
+		ack.Error += ": " + s.secret
+	}
 	var acks []store.Ack
 	for _, claim := range claims {
 		ack.Message = claim
@@ -167,6 +170,9 @@ func (s *Shop) run(ack store.Ack) int {
 // pause pauses the receiver, or its lane if receiver is empty. A length of 0 has no end.
 func (s *Shop) pause(receiver, cause string, length time.Duration) {
 	request := store.PauseRequest{Lane: s.Lane, Receiver: receiver, Cause: cause, For: length, By: "ann", Reason: "a test"}
+	if cause == store.Throttled { // a worker names the delivery that the destination has deferred
+		request.Reason = "delivery 1: " + deferred.Error
+	}
 	_, err := s.program.Pause(s.t.Context(), request)
 	s.must(err)
 }
