@@ -8,7 +8,8 @@
 //	_, err = batch.Start(ctx, store, tx, AlbumUploaded{ID: 1}, ids)
 //
 // When every member has finished, whether it succeeded, failed or was cancelled, Waybill fires the completion event,
-// exactly once. Its receivers are ordinary receivers, and can find out how the members ended with [ResultFrom].
+// exactly once. Its receivers are ordinary receivers, and can find out how the members ended with [ResultFrom] and
+// [Failures].
 //
 // To group Asynq tasks, see the methods Fire and Event of [asynq.Outbox]. Package [ops] lists and cancels batches, and
 // docs/batches.md has the details.
@@ -19,7 +20,6 @@ package batch
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/waybill-go/waybill"
@@ -33,13 +33,30 @@ type Options struct {
 	Name string
 	// WaitForFailed keeps the batch open while a delivery has failed, until an operator retries or dismisses it.
 	WaitForFailed bool
+	// Receivers names the receivers whose deliveries count, as in batch.Only("photo.resize"). The batch neither waits for
+	// other deliveries of its members nor cancels them. Without it every delivery counts, even that of a subscriber that
+	// another team adds later.
+	Receivers Receivers
+	// Nested makes the batch a part of the batch that the running delivery belongs to, so Start needs the context of a
+	// receiver. The outer batch then waits for this one and for the deliveries of its completion event, and cancelling the
+	// outer batch cancels this one too. If the delivery isn't in an open batch, the new batch stands alone.
+	Nested bool
 }
+
+// Receivers is a selection of receivers, made with [Only]. The zero value selects all of them.
+type Receivers struct {
+	names *[]string // a slice would break programs that compare Options
+}
+
+// Only selects receivers by name. Each has to be declared in your program, or be a subscriber. The tasks in the queue
+// "default" of an Asynq Outbox have the receiver "waybill.asynq.default".
+func Only(names ...string) Receivers { return Receivers{new(append([]string{}, names...))} }
 
 // Start begins a batch in the caller's transaction, and returns its id. members are ids that Fire has returned, in this
 // transaction or in a committed one. The batch cannot end before the commit, so it can start empty and be filled with
 // [Add]. If it is still empty then, it ends at once.
 //
-// then is the event that follows: anything that Fire accepts, with a payload of at most 1 MiB. A [waybill.Event] without
+// then is the completion event: anything that Fire accepts, with a payload of at most 1 MiB. A [waybill.Event] without
 // a payload gets the [Result] as JSON. Start calls the targets and key functions of its receivers, as Fire would. If its
 // dedupe key is in use at the end, no second event is fired. A unique key that is in use drops only that delivery.
 // A type that wraps the store gets the event in FireAll, as a [waybill.Plan].
@@ -48,7 +65,12 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, then any, members
 	if len(opts) > 0 {
 		options = opts[0]
 	}
-	request := batches.Request{Name: options.Name, WaitForFailed: options.WaitForFailed, Then: then, Members: members}
+	request := batches.Request{
+		Name: options.Name, WaitForFailed: options.WaitForFailed, Nested: options.Nested, Then: then, Members: members,
+	}
+	if options.Receivers.names != nil {
+		request.Receivers = *options.Receivers.names
+	}
 	id, err := batches.Start(ctx, st, tx, request)
 	if err != nil {
 		return 0, fmt.Errorf("start a batch: %w", err)
@@ -59,6 +81,13 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, then any, members
 // ErrEnded means that a batch has ended, has been cancelled, or does not exist. The transaction can continue. If a
 // receiver returns this error, its delivery fails without another attempt.
 var ErrEnded = batches.ErrEnded
+
+// ErrCancelled is the case of [ErrEnded] in which the batch has been cancelled. If a receiver returns the error that it
+// got, its delivery counts as cancelled instead of failed, and fires no failure event.
+var ErrCancelled = batches.ErrCancelled
+
+// ErrNoBatch is the case of [ErrEnded] in which [AddToCurrent] was called for a delivery that doesn't belong to a batch.
+var ErrNoBatch = batches.ErrNoBatch
 
 // Add adds members to a batch, in the caller's transaction. The batch cannot end before that transaction does. Adding a
 // member twice has no effect.
@@ -72,22 +101,19 @@ func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members .
 	return nil
 }
 
-// AddToCurrent is [Add] for the run of a member. It adds to each open batch that has the event of the running delivery.
-// That delivery is still owed, so its batch cannot end first. Fill a large batch in this way, with one page of members
+// AddToCurrent is [Add] for the run of a member. It adds to each open batch that the running delivery counts for.
+// That delivery hasn't finished, so its batch cannot end first. Fill a large batch in this way, with one page of members
 // for each run.
 func AddToCurrent(ctx context.Context, st store.Store, tx waybill.Tx, members ...int64) error {
-	running := waybill.DeliveryFrom(ctx)
-	if running == nil || running.Event == nil {
-		return errors.New("add members to the current batch: no delivery is running: pass the receiver's context")
-	}
-	if err := batches.AddBeside(ctx, st, tx, running.Event.ID, members); err != nil {
-		return fmt.Errorf("add members to the batch of event %d: %w", running.Event.ID, err)
+	if err := batches.AddToCurrent(ctx, st, tx, members); err != nil {
+		return fmt.Errorf("add members to the current batch: %w", err)
 	}
 	return nil
 }
 
 // Result says how a batch has ended. It counts deliveries, so a member with two receivers counts twice. A dismissed
-// failure, and a delivery that Flow.Latest has replaced, count as cancelled.
+// failure, and a delivery that Flow.Latest has replaced, count as cancelled. A nested batch counts with the deliveries of
+// its completion event, or as one cancelled delivery if it was cancelled.
 type Result struct {
 	ID        int64  `json:"id"`
 	Name      string `json:"name"`
@@ -96,7 +122,7 @@ type Result struct {
 	Cancelled int64  `json:"cancelled"`
 }
 
-// ResultFrom returns the result of a batch to a receiver of its following event, or to the handler of its following task.
+// ResultFrom returns the result of a batch to a receiver of its completion event, or to the handler of such a task.
 // It returns false in other runs. The values are also in the event's headers batch-id, batch-name, batch-succeeded,
 // batch-failed and batch-cancelled.
 func ResultFrom(ctx context.Context) (Result, bool) {

@@ -40,7 +40,7 @@ func TestEventFollowsOnceHoweverMembersEnd(t *testing.T) {
 		b.after(5*time.Second, "a 2/1/1")
 		shown = b.shown(st, id)
 		b.equal("the end", []any{shown.State, shown.Name, shown.Failed, shown.FiredID > 0}, []any{"ended", "holiday", int64(1), true})
-		b.equal("members and payloads", b.db.Count("batch_member")+b.db.Count("batch WHERE next_event IS NOT NULL"), 0)
+		b.equal("payloads", b.db.Count("batch WHERE next_event IS NOT NULL"), 0)
 	})
 }
 
@@ -104,14 +104,14 @@ func TestWrongCallsLeaveTheTransaction(t *testing.T) {
 		}
 		_, withoutTx := batch.Start(ctx, st, nil, album{}, nil)
 		for want, err := range map[string]error{
-			"the event is nil":          start(nil, 1, ""),
-			"the type is not declared":  start(struct{}{}, 1, ""),
-			"the limit for a following": start(album{strings.Repeat("x", 1<<20)}, 1, ""),
-			"0 is not the id":           start(album{}, 0, ""),
-			"control characters":        start(album{}, 1, "a\x00"),
-			"transaction":               withoutTx,
-			"does not exist":            batch.Add(ctx, st, tx, 99, 1),
-			"no delivery is running":    batch.AddToCurrent(ctx, st, tx, 1),
+			"the event is nil":           start(nil, 1, ""),
+			"the type is not declared":   start(struct{}{}, 1, ""),
+			"the limit for a completion": start(album{strings.Repeat("x", 1<<20)}, 1, ""),
+			"0 is not the id":            start(album{}, 0, ""),
+			"control characters":         start(album{}, 1, "a\x00"),
+			"transaction":                withoutTx,
+			"does not exist":             batch.Add(ctx, st, tx, 99, 1),
+			"no delivery is running":     batch.AddToCurrent(ctx, st, tx, 1),
 		} {
 			b.contains(fmt.Sprint(err), want)
 		}
@@ -138,6 +138,8 @@ func TestFailedDeliveryCanKeepTheBatchOpen(t *testing.T) {
 		shown := b.shown(st, id)
 		b.contains(shown.Text+shown.Fix, "waits until 1 failed delivery is retried or dismissed", "not an image", "bridge retry")
 		b.equal("problem", b.problem(st), "")
+		blocked, open, err := batches.TableOf(st).Blocked(b.Context())
+		b.equal("blocked and open", []any{len(must(blocked, err)(b)), blocked[0].ID, blocked[0].Failed, open}, []any{2, id, int64(1), 2})
 
 		b.cancel(st, store.Filter{Events: dismissed, Status: waybill.Failed})
 		b.repair()
@@ -185,7 +187,7 @@ func TestCancelledBatchHasNoEvent(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		dry := byAnn
 		dry.DryRun = true
-		b.contains(must(ops.CancelBatch(ctx, st, id, dry))(b).Text, "would be cancelled with its 2 owed deliveries")
+		b.contains(must(ops.CancelBatch(ctx, st, id, dry))(b).Text, "would be cancelled with 2 unfinished deliveries")
 		b.equal("after the dry run", b.shown(st, id).State, "open")
 
 		effect := must(ops.CancelBatch(ctx, st, id, byAnn))(b)

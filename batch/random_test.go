@@ -24,8 +24,9 @@ import (
 type task struct {
 	Batch, Name string
 	Takes       time.Duration
-	Fails       int // attempts; all of them from 3 on
-	Adds        int // generations of further members
+	Fails       int  // attempts; all of them from 3 on
+	Adds        int  // generations of further members
+	Nests       bool // each generation is a nested batch
 }
 
 // ledger is what the receivers have seen of random batches.
@@ -35,6 +36,7 @@ type ledger struct {
 	running   map[string]int
 	succeeded map[string]map[string]bool
 	results   map[string][]batch.Result
+	outer     map[string]string // of nested batches
 	faults    []string
 }
 
@@ -70,6 +72,12 @@ func (l *ledger) program(b *testBundle) losesAnswers {
 			if l.running[a.Name] > 0 {
 				l.faults = append(l.faults, a.Name+" ended during a run")
 			}
+			if outer, isNested := l.outer[a.Name]; isNested {
+				l.succeeded[outer][a.Name] = true
+				if len(l.results[outer]) > 0 {
+					l.faults = append(l.faults, outer+" ended before "+a.Name)
+				}
+			}
 		})
 		return nil
 	})
@@ -85,6 +93,14 @@ func (l *ledger) change(f func()) {
 
 func (l *ledger) addChild(ctx context.Context, st store.Store, t task) error {
 	t.Name, t.Adds = t.Name+"+", t.Adds-1
+	if outer := t.Batch; t.Nests {
+		t.Batch += "/" + t.Name
+		l.change(func() {
+			l.members[outer]++ // the completion event
+			l.outer[t.Batch], l.members[t.Batch], l.succeeded[t.Batch] = outer, 1, map[string]bool{}
+		})
+		return startNested(ctx, st, album{t.Batch}, t)
+	}
 	err := inTx(ctx, st, func(tx waybill.Tx) error {
 		id, err := st.Fire(ctx, tx, t)
 		if err != nil {
@@ -139,7 +155,7 @@ func TestEachBatchEndsOnceAndNeverEarly(t *testing.T) {
 func randomBatches(b *testBundle, random *rand.Rand) {
 	ctx := b.Context()
 	l := &ledger{
-		members: map[string]int64{}, running: map[string]int{},
+		members: map[string]int64{}, running: map[string]int{}, outer: map[string]string{},
 		succeeded: map[string]map[string]bool{}, results: map[string][]batch.Result{},
 	}
 	tool := l.program(b).Store
@@ -151,7 +167,7 @@ func randomBatches(b *testBundle, random *rand.Rand) {
 		for i := range random.IntN(6) {
 			members = append(members, task{
 				Batch: name, Name: fmt.Sprint(i), Takes: time.Duration(random.IntN(2000)) * time.Millisecond,
-				Fails: random.IntN(4), Adds: random.IntN(3),
+				Fails: random.IntN(4), Adds: random.IntN(3), Nests: random.IntN(2) == 0,
 			})
 		}
 		l.change(func() { l.members[name], l.succeeded[name] = int64(len(members)), map[string]bool{} })

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -12,24 +15,29 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// CancelBatch cancels a batch as a whole: its event never follows, it accepts no more members, and the deliveries of its
-// members are cancelled as by [Cancel]. Running ones continue, unless action.Running is set. To let the event follow,
-// cancel only the deliveries instead.
+// CancelBatch cancels a batch together with the batches that are nested in it. They accept no more members and never fire
+// their completion events, and their deliveries are cancelled as by [Cancel]. If you do want the completion event, cancel
+// only the deliveries instead.
 //
-// The batch ends when its last delivery has settled. Until then, a further call cancels what is left.
+// A running delivery may finish its attempt, unless action.Running is set. If that attempt doesn't succeed, the delivery
+// counts as cancelled, so it isn't retried and fires no failure event. The batch ends after the last of these runs.
 func CancelBatch(ctx context.Context, st store.Store, id int64, action Action) (effect Effect, err error) {
 	defer wrapError(&err, fmt.Sprintf("cancel batch %d", id))
 	subject := fmt.Sprintf("batch %d", id)
-	row, err := findBatch(ctx, st, id)
+	_, err = findBatch(ctx, st, id)
 	if err == nil && action.Running {
 		err = checkWorkers(ctx, st, "")
 	}
 	if err != nil {
 		return Effect{}, err
 	}
-	var open bool
+	began, err := st.Now(ctx)
+	if err != nil {
+		return Effect{}, err
+	}
+	var marked []int64
 	mark := func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		if open, err = batches.TableOf(in).Cancel(ctx, id); !open {
+		if marked, err = batches.TableOf(in).Cancel(ctx, id); len(marked) == 0 {
 			return nil, err
 		}
 		return &recorded{Action: "cancel_batch", Filter: map[string]int64{"batch": id}}, nil
@@ -44,18 +52,23 @@ func CancelBatch(ctx context.Context, st store.Store, id int64, action Action) (
 	switch {
 	case err != nil:
 		return Effect{}, err
-	case !open:
+	case len(marked) == 0:
 		return action.noEffect(subject + " has already ended"), nil
-	case action.DryRun:
-		owed := words.Count(row.Owed, "owed delivery", "owed deliveries")
-		return action.effect(subject, "cancelled with its "+owed+", and its event would never follow"), nil
 	}
-	cancelled, running, err := cancelMembers(ctx, st, id, action)
+	outcome := "cancelled with "
+	if nested := len(marked) - 1; nested > 0 {
+		outcome += words.Count(nested, "nested batch", "nested batches") + " and "
+	}
+	if action.DryRun {
+		owed, err := countInBatches(ctx, st, marked, store.Filter{State: stored.Owed})
+		outcome += words.Count(owed, "unfinished delivery", "unfinished deliveries")
+		return action.effect(subject, outcome+", and its completion event would never fire"), err
+	}
+	cancelled, running, err := cancelMembers(ctx, st, marked, began, action)
 	if err != nil {
-		return Effect{}, fmt.Errorf("its event will not follow, but deliveries are left: repeat the command: %w", err)
+		return Effect{}, fmt.Errorf("it is cancelled, but some deliveries are left, which relays will cancel: %w", err)
 	}
-	effect = action.effect(subject, "cancelled with "+words.Count(cancelled, "delivery", "deliveries")+
-		", and its event will not follow")
+	effect = action.effect(subject, outcome+words.Count(cancelled, "delivery", "deliveries")+", and its completion event will not fire")
 	if running > 0 {
 		effect.Warnings = []string{"the batch ends after " + words.Count(running, "running delivery", "running deliveries")}
 	}
@@ -64,18 +77,38 @@ func CancelBatch(ctx context.Context, st store.Store, id int64, action Action) (
 
 const maxDeadlocks = 5
 
-func cancelMembers(ctx context.Context, st store.Store, id int64, action Action) (cancelled, running int, err error) {
+// cancelMembers cancels the deliveries of batches. It counts them afterwards, because relays help with that work.
+func cancelMembers(ctx context.Context, st store.Store, ids []int64, began time.Time, action Action) (cancelled, running int, err error) {
 	action = Action{By: action.By, Reason: action.Reason, Running: action.Running}
-	for after := int64(0); ; {
-		events, err := batches.TableOf(st).Members(ctx, id, after, chunkSize)
-		if err != nil || len(events) == 0 {
-			return cancelled, running, err
+	table := batches.TableOf(st)
+	cancel := func(some store.Filter) error {
+		_, busy, err := Cancel(ctx, st, some, action)
+		// Relays can have cancelled the deliveries, ended the batch and pruned its members in the meantime.
+		if _, arePruned := errors.AsType[*NotFoundError](err); arePruned {
+			return nil
 		}
-		ended, busy, err := Cancel(ctx, st, store.Filter{Events: events}, action)
-		// A relay of 0.7.0 prunes settled members.
-		if _, arePruned := errors.AsType[*NotFoundError](err); err != nil && !arePruned {
-			return cancelled, running, err
+		if running += busy; err != nil || busy == 0 {
+			return err
 		}
-		cancelled, running, after = cancelled+ended, running+busy, events[len(events)-1]
+		return table.Silence(ctx, some)
 	}
+	for _, id := range ids {
+		if err := table.EachUnfinished(ctx, id, cancel); err != nil {
+			return 0, 0, err
+		}
+	}
+	cancelled, err = countInBatches(ctx, st, ids, store.Filter{Status: waybill.Cancelled, SettledSince: began})
+	return cancelled, running, err
+}
+
+// countInBatches counts the deliveries of several batches that match a filter.
+func countInBatches(ctx context.Context, st store.Store, ids []int64, filter store.Filter) (total int, err error) {
+	for _, filter.Batch = range ids {
+		n, err := st.Matching(ctx, filter)
+		if err != nil {
+			return 0, err
+		}
+		total += n
+	}
+	return total, nil
 }

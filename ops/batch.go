@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -26,6 +27,10 @@ type Batch struct {
 	State         string `json:"state"`
 	Then          string `json:"then"` // the name of the following event
 	WaitForFailed bool   `json:"wait_for_failed"`
+	// Receivers lists the receivers whose deliveries count, separated by commas. It is empty if all of them do.
+	Receivers  string `json:"receivers,omitempty"`
+	Parent     int64  `json:"parent,omitempty"`      // the batch that this one is nested in
+	OpenNested int64  `json:"open_nested,omitempty"` // how many of the batches that are nested in this one are open
 
 	Members int64 `json:"members"` // events
 	// These four count the deliveries of the members. They do not change after the end.
@@ -48,6 +53,8 @@ type BatchFilter struct {
 	Open  bool  // only those that have not ended, oldest first; otherwise all, newest first
 	After int64 // next of the previous page
 	Limit int   // defaults to 100
+
+	Parent int64 // only those that are nested in this batch, oldest first; Open is ignored then
 }
 
 // Batches returns a page of batches. next is BatchFilter.After for the next page, or 0 if this is the last one. Its time
@@ -68,6 +75,7 @@ func Batches(ctx context.Context, st store.Store, filter BatchFilter) (page []Ba
 			ID: row.ID, Name: row.Name, Then: row.Event, WaitForFailed: row.WaitForFailed, Members: row.Members,
 			Owed: row.Owed, Succeeded: row.Succeeded, Failed: row.Failed, Cancelled: row.Cancelled,
 			CreatedAt: row.CreatedAt, EndedAt: row.EndedAt, FiredID: row.FiredID,
+			Receivers: strings.Join(row.Receivers, ", "), Parent: row.Parent, OpenNested: row.OpenNested,
 		}
 		if err := page[i].describe(ctx, st, now, row); err != nil {
 			return nil, 0, err
@@ -85,7 +93,8 @@ func batchRows(ctx context.Context, st store.Store, filter BatchFilter) (rows []
 		return nil, 0, err
 	}
 	limit := cmp.Or(filter.Limit, 100)
-	rows, err = batches.TableOf(st).List(ctx, batches.Page{Open: filter.Open, After: filter.After, Limit: limit + 1})
+	page := batches.Page{Parent: filter.Parent, Open: filter.Open, After: filter.After, Limit: limit + 1}
+	rows, err = batches.TableOf(st).List(ctx, page)
 	if len(rows) > limit {
 		return rows[:limit], rows[limit-1].ID, err
 	}
@@ -116,7 +125,12 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	default:
 		b.State = "open"
 	}
-	if row.Blocker() == 0 {
+	if row.Blocker() == 0 && row.OpenNested > 0 {
+		b.Text = "waits for " + words.Count(row.OpenNested, "nested batch", "nested batches")
+		b.Fix = fmt.Sprint(command.Batches, " ", row.OldestNested)
+		return nil
+	}
+	if row.IsDue() {
 		b.Text = "waits for a relay to end it"
 		if len(row.Ordered) > 0 {
 			b.Text += ", which must declare " + phrase.List(row.Ordered)
@@ -126,7 +140,7 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 		}
 		return nil
 	}
-	blocking := store.Filter{Events: []int64{row.Blocker()}, State: stored.Owed, Limit: 1}
+	blocking := store.Filter{Batch: row.ID, Events: []int64{row.Blocker()}, State: stored.Owed, Limit: 1}
 	b.Text = "waits for " + words.Count(row.Owed, "delivery", "deliveries")
 	if row.Owed == 0 {
 		blocking.State, blocking.Status = "", waybill.Failed

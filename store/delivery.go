@@ -28,6 +28,8 @@ type Delivery struct {
 	// Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces
 	// the row by the deliveries.
 	Unplanned bool `json:"unplanned,omitempty"`
+	// Batch is set by package ops to the batch that the delivery counts for, or to the newest of several.
+	Batch int64 `json:"batch,omitempty"`
 	// Package ops sets these three for a task of an Asynq Outbox.
 	AsynqQueue string `json:"asynq_queue,omitempty" dashboard:"show"`
 	TaskType   string `json:"task_type,omitempty" dashboard:"show"`

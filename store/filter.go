@@ -24,6 +24,10 @@ type Filter struct {
 	// "scheduled" for later, "waiting" (all others that do not run), "unplanned" (a part of those) or "owed" (all).
 	State string `json:"state,omitempty"`
 
+	// Batch selects the deliveries that count for a batch, also after it has ended. It doesn't include those of the
+	// batches that are nested in it.
+	Batch int64 `json:"batch,omitempty"`
+
 	DueBefore time.Time `json:"-"` // only those that were first due before this time
 
 	// These three restrict only settled deliveries. Both times are included.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/feature"
 	"github.com/waybill-go/waybill/internal/feature/plug"
@@ -29,6 +30,9 @@ type Delivered struct{ Succeeded, Failed, Retried int }
 // A worker runs one receiver after the other, the oldest delivery first. So receivers can
 // use the transaction of Postgres. Receivers with a Flow take turns, and keep their order and
 // limits. A rate allows its burst, and more after Advance.
+//
+// A batch ends as soon as its last member has finished, and its completion event goes ahead of other deliveries. That can
+// happen in production too, so the receivers of that event must not rely on work that isn't part of the batch.
 func Deliver(t testing.TB, st store.Store) Delivered {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), maxDeliver)
@@ -61,31 +65,52 @@ type deliverer struct {
 	logger    *slog.Logger
 	served    map[string]testhook.Run // by lane
 	services  feature.Services
+	urgent    []int64 // events whose deliveries go first
 	delivered Delivered
 }
 
-// next claims the oldest due delivery. It returns nil if there is none.
+// next claims the next due delivery. It returns nil if there is none.
 func (d *deliverer) next(ctx context.Context) (*store.Claimed, error) {
-	if row, err := d.claim(ctx); row != nil || err != nil {
-		return row, err
-	}
-	if err := d.services.Deliver(ctx); err != nil {
-		return nil, err
-	}
-	// The test may have set a target's DueAt to time.Now, which the stopped clock has not reached.
-	if err := d.clock.move(ctx, d.store, 0); err != nil {
-		return nil, err
-	}
-	return d.claim(ctx)
-}
-
-// claim repeats an empty claim that has only applied new rules, or has read only keys that wait.
-func (d *deliverer) claim(ctx context.Context) (*store.Claimed, error) {
 	receivers, err := d.unpaused(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for again := true; again; {
+	if row, err := d.claimAfterServices(ctx, receivers); row != nil || err != nil {
+		return row, err
+	}
+	// The test may have set a target's DueAt to time.Now, which the stopped clock has not reached. And an empty claim can
+	// have finished a batch, by replacing its last delivery with a newer one.
+	if err := d.clock.move(ctx, d.store, 0); err != nil {
+		return nil, err
+	}
+	return d.claimAfterServices(ctx, receivers)
+}
+
+// claimAfterServices does the work of a relay's services, and prefers the receivers of the events that they have fired.
+func (d *deliverer) claimAfterServices(ctx context.Context, receivers []string) (*store.Claimed, error) {
+	fired, err := d.services.Deliver(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if d.urgent = append(d.urgent, fired...); len(d.urgent) > 0 {
+		waiting, err := d.store.Deliveries(ctx, store.Filter{Events: d.urgent, State: stored.Waiting, Limit: -1})
+		if err != nil {
+			return nil, err
+		}
+		first := slices.DeleteFunc(slices.Clone(receivers), func(key string) bool {
+			return !slices.ContainsFunc(waiting, func(one store.Delivery) bool { return one.Receiver == key })
+		})
+		if row, err := d.claim(ctx, first); row != nil || err != nil {
+			return row, err
+		}
+		d.urgent = nil
+	}
+	return d.claim(ctx, receivers)
+}
+
+// claim repeats an empty claim that has only applied new rules, or has read only keys that wait.
+func (d *deliverer) claim(ctx context.Context, receivers []string) (*store.Claimed, error) {
+	for again := len(receivers) > 0; again; {
 		again = false
 		rows, err := d.store.Claim(ctx, store.ClaimRequest{
 			Relay: "waybilltest", Receivers: receivers, Limit: 1, Lease: maxDeliver,

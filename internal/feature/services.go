@@ -95,13 +95,15 @@ func (all Services) CleanUp(ctx context.Context) {
 }
 
 // Deliver is for waybilltest.Deliver.
-func (all Services) Deliver(ctx context.Context) (err error) {
+func (all Services) Deliver(ctx context.Context) (fired []int64, err error) {
 	for _, s := range all {
 		if s.Deliver != nil && err == nil {
-			err = s.Deliver(ctx)
+			var events []int64
+			events, err = s.Deliver(ctx)
+			fired = append(fired, events...)
 		}
 	}
-	return err
+	return fired, err
 }
 
 // Advance is for waybilltest.Advance.

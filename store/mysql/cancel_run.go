@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // A cancel only interrupts a running row. The file with this name in package postgres has the reason.
@@ -15,17 +16,29 @@ import (
 func (d *database) CanInterrupt() bool { return true }
 
 func (d *database) InterruptRuns(ctx context.Context, filter store.Filter) (int, error) {
+	return d.cancelRuns(ctx, filter, false)
+}
+
+func (d *database) CancelRetries(ctx context.Context, filter store.Filter) error {
+	exists, err := d.Has(ctx, rows.MayFinish)
+	if exists {
+		_, err = d.cancelRuns(ctx, filter, true)
+	}
+	return err
+}
+
+func (d *database) cancelRuns(ctx context.Context, filter store.Filter, mayFinish bool) (int, error) {
 	filter.Status, filter.Limit = "", -1
 	return inAction(ctx, d.searching(), "interrupt running deliveries", func(s *step) (int, error) {
 		locked, err := s.lockToSettle(filter, `true`)
 		runs := column(slices.DeleteFunc(locked, func(r row) bool { return !r.running }), idOfRow)
-		s.update(deliveries, `cancelled_at = COALESCE(cancelled_at, @now)`, nil, runs...)
+		s.update(deliveries, rows.CancelRunSQL(d, `@now`, mayFinish), nil, runs...)
 		return len(runs), err
 	})
 }
 
-const interruptedSQL = `SELECT id FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND cancelled_at IS NOT NULL`
+const interruptedSQL = `SELECT id FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND `
 
 func (d *database) Interrupted(ctx context.Context, ids []int64) ([]int64, error) {
-	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], interruptedSQL, named.Args{"ids": ids})
+	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], interruptedSQL+rows.MustStopSQL(d), named.Args{"ids": ids})
 }

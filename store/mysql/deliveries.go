@@ -58,7 +58,8 @@ func (d *database) Deliveries(ctx context.Context, filter store.Filter) ([]store
 // amongNewest returns a further condition for the settled deliveries of a list.
 func amongNewest(filter store.Filter, args *rows.Where) string {
 	hasTime := !filter.Since.IsZero() || !filter.SettledSince.IsZero() || !filter.SettledUntil.IsZero() || !filter.DueBefore.IsZero()
-	if filter.Limit < 0 || filter.IDs != nil || filter.Events != nil || filter.Status == waybill.Failed || hasTime {
+	hasIndex := filter.IDs != nil || filter.Events != nil || filter.Batch != 0 || filter.Status == waybill.Failed
+	if filter.Limit < 0 || hasIndex || hasTime {
 		return ``
 	}
 	before := args.Param(cmp.Or(filter.Before, math.MaxInt64))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -33,6 +34,9 @@ var owedStatuses = map[waybill.Status]string{
 // with a choice, it names its index, because the statistics of these tables are out of date after each burst.
 func (d *database) owedRows(filter store.Filter, args *rows.Where) string {
 	where := d.commonConditions(filter, args, `id`, `last_error`)
+	if filter.Batch != 0 {
+		where.Add(batches.Condition(d, filter, "waybill_delivery", false))
+	}
 	if filter.Status != "" {
 		where.Add(cmp.Or(owedStatuses[filter.Status], `false`))
 	}
@@ -58,6 +62,9 @@ func (d *database) owedRows(filter store.Filter, args *rows.Where) string {
 // settledRows is owedRows for the history, which it calls h.
 func (d *database) settledRows(filter store.Filter, args *rows.Where) string {
 	where := d.commonConditions(filter, args, `delivery_id`, `error`)
+	if filter.Batch != 0 {
+		where.Add(batches.Condition(d, filter, "h", true))
+	}
 	where.Add(isSettled)
 	where.AddIf(filter.Status != "", `outcome = %s`, name(filter.Status))
 	where.AddIf(!filter.SettledSince.IsZero(), `ended_at >= %s`, filter.SettledSince)
@@ -79,6 +86,8 @@ func (d *database) settledRows(filter store.Filter, args *rows.Where) string {
 	case filter.Status == waybill.Failed:
 		index = `by_failure`
 		where.Add(`is_failed = 1`)
+	case filter.Batch != 0:
+		index = `by_event`
 	}
 	args.Args = where.Args
 	return `waybill_history AS h FORCE INDEX (` + index + `) WHERE ` + where.SQL()

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -34,7 +35,7 @@ const interruptRunsSQL = `
 WITH locked AS MATERIALIZED (
     SELECT id, status = 'claimed' AND taken_at IS NOT NULL AS runs FROM waybill.delivery WHERE %s ORDER BY id FOR UPDATE
 )
-UPDATE waybill.delivery SET cancelled_at = COALESCE(cancelled_at, now())
+UPDATE waybill.delivery SET %s
  WHERE id = ANY(ARRAY(SELECT id FROM locked WHERE runs))
 RETURNING id`
 
@@ -46,22 +47,34 @@ func (o *operations) InterruptRuns(ctx context.Context, filter store.Filter) (in
 	if !canInterrupt {
 		return 0, input.Errorf("the tables are too old to cancel a running delivery: run `bridge migrate`")
 	}
+	return o.cancelRuns(ctx, filter, false)
+}
+
+func (o *operations) CancelRetries(ctx context.Context, filter store.Filter) error {
+	exists, err := o.Has(ctx, rows.MayFinish)
+	if exists {
+		_, err = o.cancelRuns(ctx, filter, true)
+	}
+	return err
+}
+
+func (o *operations) cancelRuns(ctx context.Context, filter store.Filter, mayFinish bool) (int, error) {
 	filter.Status = ""
 	where := o.owedConditions(filter)
-	text := fmt.Sprintf(interruptRunsSQL, where.SQL())
+	text := fmt.Sprintf(interruptRunsSQL, where.SQL(), rows.CancelRunSQL(o, `now()`, mayFinish))
 	ids, err := yielding(ctx, o, func(ctx context.Context) ([]int64, error) {
 		return find(ctx, o.searching(), "interrupt running deliveries", scan.One[int64], text, where.Args...)
 	})
 	return len(ids), err
 }
 
-const interruptedSQL = `SELECT id FROM waybill.delivery WHERE id = ANY(@ids::bigint[]) AND cancelled_at IS NOT NULL`
+const interruptedSQL = `SELECT id FROM waybill.delivery WHERE id = ANY(@ids::bigint[]) AND `
 
 func (o *operations) Interrupted(ctx context.Context, ids []int64) (interrupted []int64, err error) {
 	if !o.CanInterrupt() {
 		return nil, nil
 	}
-	if err := o.send(ctx, query(&interrupted, scan.One, interruptedSQL, named.Args{"ids": ids})); err != nil {
+	if err := o.send(ctx, query(&interrupted, scan.One, interruptedSQL+rows.MustStopSQL(o), named.Args{"ids": ids})); err != nil {
 		return nil, fmt.Errorf("look for cancelled runs: %w", err)
 	}
 	return interrupted, nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -50,6 +51,9 @@ const hasTaskTypeSQL = `EXISTS (
 func (o *operations) owedConditions(filter store.Filter) *rows.Where {
 	where := &rows.Where{}
 	o.addDeliveryConditions(where, filter, "id", "last_error")
+	if filter.Batch != 0 {
+		where.Add(batches.Condition(o, filter, "delivery", false))
+	}
 	if condition, isOwed := owedStatuses[filter.Status]; isOwed {
 		where.Add(condition)
 	} else if filter.Status != "" {
@@ -76,6 +80,9 @@ var owedStatuses = map[waybill.Status]string{
 func (o *operations) settledConditions(filter store.Filter, args ...any) *rows.Where {
 	where := &rows.Where{Args: args}
 	o.addDeliveryConditions(where, filter, "delivery_id", "error")
+	if filter.Batch != 0 {
+		where.Add(batches.Condition(o, filter, "history", true))
+	}
 	// A delivery ends after it is due.
 	where.AddIf(!filter.Since.IsZero() && !hasIndex(filter), sinceSQL("history", "ended_at"), filter.Since)
 	where.AddIf(!filter.SettledSince.IsZero(), "ended_at >= %s::timestamptz", filter.SettledSince)
@@ -102,7 +109,7 @@ const retriableSQL = `
 // hasIndex reports whether an index has the settled deliveries of a filter. Otherwise a
 // search reads the history.
 func hasIndex(filter store.Filter) bool {
-	return filter.IDs != nil || filter.Events != nil || filter.Status == waybill.Failed
+	return filter.IDs != nil || filter.Events != nil || filter.Batch != 0 || filter.Status == waybill.Failed
 }
 
 // sinceSQL is a condition that leaves out the ids before a time.

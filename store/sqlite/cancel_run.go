@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
@@ -16,28 +17,40 @@ import (
 
 const (
 	interruptRunsSQL = `
-UPDATE waybill_delivery SET cancelled_at = COALESCE(cancelled_at, %s)
+UPDATE waybill_delivery SET %s
  WHERE id IN (SELECT id FROM (` + owedSQL + `) WHERE %s)
 RETURNING id`
 
 	interruptedSQL = `
-SELECT id FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) AND cancelled_at IS NOT NULL`
+SELECT id FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) AND `
 )
 
 func (d *database) CanInterrupt() bool { return true }
 
 func (d *database) InterruptRuns(ctx context.Context, filter store.Filter) (int, error) {
+	return d.cancelRuns(ctx, filter, false)
+}
+
+func (d *database) CancelRetries(ctx context.Context, filter store.Filter) error {
+	exists, err := d.Has(ctx, rows.MayFinish)
+	if exists {
+		_, err = d.cancelRuns(ctx, filter, true)
+	}
+	return err
+}
+
+func (d *database) cancelRuns(ctx context.Context, filter store.Filter, mayFinish bool) (int, error) {
 	filter.Status = waybill.Running
 	return write(ctx, d, "interrupt running deliveries", func(s *step) (int, error) {
 		where := d.deliveryConditions(filter)
-		text := fmt.Sprintf(interruptRunsSQL, where.Param(s.now), where.SQL())
+		text := fmt.Sprintf(interruptRunsSQL, rows.CancelRunSQL(d, where.Param(s.now), mayFinish), where.SQL())
 		ids, err := collect(s.ctx, s, scan.One[int64], d.sql(text), where.Args...)
 		return len(ids), err
 	})
 }
 
 func (d *database) Interrupted(ctx context.Context, ids []int64) ([]int64, error) {
-	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], interruptedSQL, named.Args{"ids": ids})
+	return sqldb.Find(ctx, d, "look for cancelled runs", scan.One[int64], interruptedSQL+rows.MustStopSQL(d), named.Args{"ids": ids})
 }
 
 // cancelInterrupted settles the row of a claim if it is interrupted. held reports whether it was.

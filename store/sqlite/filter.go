@@ -3,6 +3,7 @@ package sqlite
 import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -16,6 +17,9 @@ func (d *database) deliveryConditions(filter store.Filter) *rows.Where {
 	where.AddIf(filter.IDs != nil, `id`+inListSQL, jsonArray(filter.IDs))
 	where.AddIf(filter.Events != nil, `event_id`+inListSQL, jsonArray(filter.Events))
 	where.AddIf(filter.Event != "", hasEventNameSQL, filter.Event)
+	if filter.Batch != 0 {
+		where.Add(batches.Condition(d, filter, "listed", rows.MatchesSettled(filter)))
+	}
 	switch receivers := rows.FilteredReceivers(d.registry, filter); {
 	case len(receivers) == 1:
 		where.AddValue(`receiver = %s`, receivers[0])

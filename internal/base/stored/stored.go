@@ -5,6 +5,7 @@
 // none of them may ever change. The test has each as a literal.
 //
 //	column                  value                                  meaning
+//	batch.options           BatchFence among its "ordered"         relays of 0.8.0 must not end the batch
 //	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
 //	delivery.receiver       begins with PlaceholderPrefix          the row is a placeholder for a subscriber
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
@@ -116,6 +117,9 @@ func IsTaskLabel(key string) bool {
 func ResumeRequest(lane string, pausedSince time.Time) string {
 	return fmt.Sprintf("%sresume %s %d", OwnPrefix, lane, pausedSince.Unix())
 }
+
+// BatchFence looks to 0.8.0 like a receiver that its relays don't declare. Its commands show it after "must declare".
+const BatchFence = "that it runs Waybill 0.9.0 or later"
 
 // PausedByRiver is the author of a pause that River's tools have set.
 const PausedByRiver = "River"

@@ -1,30 +1,29 @@
-// Package batches keeps groups of events, and fires the event that follows each group. Programs use it through package
+// Package batches keeps groups of events, and fires the completion event of each group. Programs use it through package
 // batch.
 //
 // A counter that each ack lowers would need the help of every other way to end a delivery, such as a cancel or a lost
-// run. So nothing is counted, and the protocol does not know batches. A delivery is owed exactly while its row is in
-// table delivery, and a batch is open while one of its members has such a row. These rules keep that correct:
+// run. So nothing is counted, and the protocol doesn't know about batches. A delivery is unfinished exactly while its row
+// is in table delivery, and a batch is open while one of its members has such a row. These rules keep that correct:
 //
 //  1. A relay ends a batch in one transaction. It locks the batch's row, reads the deliveries and the history of all
-//     members with one statement, fires the following event, and deletes the members.
-//  2. A transaction that adds members shares that lock, and fails if the batch has ended. A run that adds members is
-//     itself still owed, so no batch needs to be sealed.
-//  3. A prune keeps the members of open batches. So the outcomes are counted only once, at the end, and a delivery that
-//     was retried counts with its last outcome.
-//  4. Relays do not write the row of an open batch, unless it cannot end. A write would fail the REPEATABLE READ
-//     transactions that add members.
-//  5. A cancel does not wait for the lock of rule 2, because the runs of a large batch can hold it without a gap.
-//     In MySQL it does wait, but later transactions wait behind it.
+//     members with one statement, and fires the completion event.
+//  2. A transaction that adds members or starts a nested batch shares that lock, and fails if the batch has ended. A run
+//     that does so is itself unfinished, so no batch needs to be sealed.
+//  3. A batch stays open while a batch that is nested in it is open. The transaction that ends the inner batch makes its
+//     completion event a member of the outer one, so the statement of rule 1 always sees one or the other.
+//  4. A prune keeps the members until the completion event has been delivered. So the outcomes are counted only once, at
+//     the end, and a delivery that was retried counts with its last outcome.
+//  5. Relays don't write the row of an open batch routinely, because a write can fail the REPEATABLE READ transactions
+//     that add members.
+//  6. A cancel doesn't wait for the lock of rule 2, because the runs of a large batch can hold it all the time. Relays
+//     cancel whatever those transactions add. In MySQL it does wait, but later transactions wait behind it.
 //
-// The columns counted, succeeded, failed and cancelled of table batch_member are unused, and MySQL lacks them.
-//
-// This file has the calls of programs, following.go the stored event, and ender.go the service of the relays. table.go
-// has what operators, the poll and the prune read and change.
+// The columns counted, succeeded, failed and cancelled of table batch_member are unused, and MySQL doesn't have them.
 package batches
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -40,22 +39,27 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// ErrEnded is described in package batch.
-var ErrEnded = errors.New("the batch has ended, has been cancelled, or does not exist")
+// These errors are described in package batch.
+var (
+	ErrEnded           = errors.New("the batch has ended, has been cancelled, or does not exist")
+	ErrCancelled error = endedError("the batch has been cancelled")
+	ErrNoBatch   error = endedError("the running delivery does not belong to a batch")
+)
+
+// endedError also matches ErrEnded, which is all that programs for 0.8.0 know.
+type endedError string
+
+func (e endedError) Error() string { return string(e) }
+func (endedError) Unwrap() error   { return ErrEnded }
 
 // Request has the arguments of batch.Start.
 type Request struct {
 	Name          string
 	WaitForFailed bool
+	Receivers     []string // nil for all
+	Nested        bool
 	Then          any
 	Members       []int64
-}
-
-// options is the column of that name. It stays after the end.
-type options struct {
-	Then          string   `json:"then"` // the name of the following event
-	WaitForFailed bool     `json:"wait_for_failed,omitempty"`
-	Ordered       []string `json:"ordered,omitempty"` // see following.ordered
 }
 
 const maxNameLength = 255
@@ -66,88 +70,203 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 	if len(name) > maxNameLength || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
 		return 0, fmt.Errorf("its name %.40q: use at most %d bytes of UTF-8, without control characters", name, maxNameLength)
 	}
-	ctx, db, err := tablesIn(ctx, st, tx)
+	ctx, c, err := newCall(ctx, st, tx)
 	if err != nil {
 		return 0, err
 	}
-	reg := st.Info().Registry
-	next, err := planFollowing(ctx, reg, request.Then, name)
+	if (request.Receivers != nil || request.Nested) && !c.sql.hasColumns {
+		return 0, errors.New("the tables are too old for a batch that is nested or names its receivers: run `bridge migrate`")
+	}
+	next, err := planFollowing(ctx, c.registry, request.Then, name)
+	if err == nil {
+		err = c.checkReceivers(ctx, request.Receivers)
+	}
+	var current []int64
+	if err == nil && request.Nested {
+		if current, err = c.currentBatches(ctx); errors.Is(err, ErrNoBatch) {
+			err = nil
+		}
+	}
 	if err != nil {
 		return 0, err
 	}
-	args := named.Args{
-		"name":       name,
-		"next_event": jsonText(next),
-		"options":    jsonText(options{next.Name, request.WaitForFailed, next.ordered(reg)}),
+	b := Batch{
+		Name: name, Event: next.Name, WaitForFailed: request.WaitForFailed, Ordered: next.ordered(c.registry),
+		Receivers: withAllKeys(c.registry, request.Receivers),
 	}
-	ids, err := addMembers(ctx, db, request.Members, sqldb.Exec(feature.SQL(db).insert, args))
+	err = c.addMembers(ctx, request.Members, func(ctx context.Context, tx sqldb.Writer) (_ []Batch, err error) {
+		if b.Parent, err = c.nestIn(ctx, tx, current); err == nil {
+			b.ID, err = c.insert(ctx, tx, b, next)
+		}
+		return []Batch{b}, err
+	})
+	return b.ID, err
+}
+
+// Add adds members to a batch.
+func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members []int64) error {
+	ctx, c, err := newCall(ctx, st, tx)
 	if err != nil {
+		return err
+	}
+	return c.addTo(ctx, []int64{id}, members)
+}
+
+// AddToCurrent adds members to the open batches of the running delivery.
+func AddToCurrent(ctx context.Context, st store.Store, tx waybill.Tx, members []int64) error {
+	ctx, c, err := newCall(ctx, st, tx)
+	if err != nil {
+		return err
+	}
+	current, err := c.currentBatches(ctx)
+	if err != nil {
+		return err
+	}
+	return c.addTo(ctx, current, members)
+}
+
+// call is a call of the program, inside its transaction.
+type call struct {
+	tables
+	registry *waybill.Registry
+}
+
+func newCall(ctx context.Context, st store.Store, tx waybill.Tx) (context.Context, call, error) {
+	ctx, db, err := port.Of(st).TablesIn(ctx, tx)
+	if err != nil {
+		return ctx, call{}, err
+	}
+	t, err := mustOpen(ctx, db)
+	return ctx, call{t, st.Info().Registry}, err
+}
+
+// currentBatches returns the batches that the running delivery counts for, whether they are open or not.
+func (c call) currentBatches(ctx context.Context) (ids []int64, err error) {
+	running := waybill.DeliveryFrom(ctx)
+	if running == nil || running.Event == nil {
+		return nil, errors.New("no delivery is running: pass the context of a member's receiver")
+	}
+	all, err := c.memberships(ctx, []int64{running.Event.ID})
+	for _, m := range all {
+		if m.counts(running.Receiver) {
+			ids = append(ids, m.batch)
+		}
+	}
+	switch {
+	case err != nil || len(ids) > 0:
+		return ids, explainDenial(err)
+	case len(all) > 0:
+		return nil, waybill.Permanent(fmt.Errorf("%w: add %s to the Receivers of batch %d", ErrNoBatch, running.Receiver, all[0].batch))
+	}
+	return nil, waybill.Permanent(ErrNoBatch)
+}
+
+// share returns those of the batches that accept members, and keeps them from ending until the commit. If there are
+// none because of a cancel, it returns the error that makes the caller's run count as cancelled.
+func (c call) share(ctx context.Context, tx sqldb.Writer, ids []int64) (found []Batch, err error) {
+	if err := tx.Write(ctx, sqldb.Collect(&found, scanBatch, c.sql.share(named.Args{"batches": ids}))); err != nil {
+		return nil, err
+	}
+	anyCancelled := slices.ContainsFunc(found, Batch.isCancelled)
+	found = slices.DeleteFunc(found, func(b Batch) bool { return b.isCancelled() || !b.EndedAt.IsZero() })
+	if len(found) == 0 && anyCancelled {
+		return nil, waybill.Cancel(waybill.Permanent(ErrCancelled))
+	}
+	return found, nil
+}
+
+// nestIn returns the one of the batches that a new batch belongs to, or 0 if none is open.
+func (c call) nestIn(ctx context.Context, tx sqldb.Writer, ids []int64) (parent int64, err error) {
+	if len(ids) == 0 {
+		return 0, nil
+	}
+	open, err := c.share(ctx, tx, ids)
+	switch {
+	case len(open) == 0:
+		return 0, err
+	case len(open) > 1:
+		return 0, waybill.Permanent(fmt.Errorf("a batch can only be nested in one other, and the running delivery belongs "+
+			"to batches %d and %d: fire a separate event for each of them", open[0].ID, open[1].ID))
+	}
+	return open[0].ID, c.fence(ctx, tx, open[0])
+}
+
+func (c call) insert(ctx context.Context, tx sqldb.Writer, b Batch, next following) (int64, error) {
+	b.fenced = b.Receivers != nil || b.Parent != 0
+	args := named.Args{"name": b.Name, "next_event": jsonText(next), "options": b.optionsText()}
+	if c.sql.hasColumns {
+		args["parent"], args["receivers"] = b.Parent, receiversText(b.Receivers)
+	}
+	var ids []int64
+	if err := tx.Write(ctx, sqldb.Query(&ids, scan.One, c.sql.insert, args)); err != nil {
 		return 0, err
 	}
 	return ids[0], nil
 }
 
-// Add adds members to a batch.
-func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members []int64) error {
-	ctx, db, err := tablesIn(ctx, st, tx)
-	if err == nil {
-		_, err = addMembers(ctx, db, members, feature.SQL(db).share(named.Args{"id": id}))
-	}
-	return err
-}
-
-// AddBeside adds members to the open batches that have an event.
-func AddBeside(ctx context.Context, st store.Store, tx waybill.Tx, event int64, members []int64) error {
-	ctx, db, err := tablesIn(ctx, st, tx)
-	if err == nil {
-		_, err = addMembers(ctx, db, members, feature.SQL(db).shareOfEvent(named.Args{"event": event}))
-	}
-	return err
-}
-
-// tablesIn is port.Driver.TablesIn, with an error unless the tables can have batches.
-func tablesIn(ctx context.Context, st store.Store, tx waybill.Tx) (context.Context, sqldb.Tables, error) {
-	ctx, db, err := port.Of(st).TablesIn(ctx, tx)
-	if err == nil {
-		err = require(ctx, db)
-	}
-	return ctx, db, err
+func (c call) addTo(ctx context.Context, ids, members []int64) error {
+	return c.addMembers(ctx, members, func(ctx context.Context, tx sqldb.Writer) ([]Batch, error) {
+		return c.share(ctx, tx, ids)
+	})
 }
 
 // membersAtOnce limits the members of one statement, because each statement has the time of one call.
 const membersAtOnce = 10_000
 
-// addMembers runs a statement that returns the ids of batches, and adds the members to them, all or none.
-//
-// It does not check that the events exist, because reading them would make SERIALIZABLE transactions conflict.
-func addMembers(ctx context.Context, db sqldb.Tables, members []int64, batches sqldb.Statement) (ids []int64, err error) {
-	if i := slices.IndexFunc(members, func(id int64) bool { return id <= 0 }); i >= 0 {
-		return nil, fmt.Errorf("%d is not the id of an event: pass the ids that Fire has returned", members[i])
-	}
+// addMembers adds members to the batches that lock returns, all or none.
+func (c call) addMembers(ctx context.Context, members []int64, lock func(context.Context, sqldb.Writer) ([]Batch, error)) error {
 	members = slices.Compact(slices.Sorted(slices.Values(members))) // two calls with the same members must not deadlock
-	err = db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
-		if err := tx.Write(ctx, sqldb.Collect(&ids, scan.One, batches)); err != nil {
+	// A batch that has ended is the more useful answer, so that error comes first.
+	wrongIDs := c.checkMembers(ctx, members)
+	if wrongIDs != nil && !errors.Is(wrongIDs, errNotAnEvent) {
+		return explainDenial(wrongIDs)
+	}
+	return explainDenial(c.db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
+		open, err := lock(ctx, tx)
+		if err == nil && len(open) == 0 {
+			err = waybill.Permanent(ErrEnded)
+		}
+		if err := cmp.Or(err, wrongIDs); err != nil {
 			return err
 		}
-		if len(ids) == 0 {
-			return waybill.Permanent(ErrEnded)
-		}
-		for _, id := range ids {
+		for _, b := range open {
+			// If this release has renamed a receiver, the new members' deliveries have a key that the batch doesn't list.
+			receivers := b.receiversOfMember(withAllKeys(c.registry, b.Receivers))
 			for some := range slices.Chunk(members, membersAtOnce) {
-				if err := tx.Write(ctx, feature.SQL(db).addMembers(id, some)); err != nil {
+				if err := tx.Write(ctx, c.sql.addMembers(b.ID, some, receivers)); err != nil {
 					return err
 				}
 			}
 		}
 		return nil
-	})
-	if sqldb.IsDenied(err) {
-		err = fmt.Errorf("%w: grant the role the permissions of docs/postgres.md or docs/mysql.md", err)
-	}
-	return ids, err
+	}))
 }
 
-func jsonText(value any) string {
-	text, _ := json.Marshal(value) // cannot fail on the types of this package
-	return string(text)
+var errNotAnEvent = errors.New("is not the id of an event: pass the ids that Fire has returned")
+
+// checkMembers refuses sorted ids that are evidently something else, such as the ids of photos. It can't demand that
+// every event exists, because a prune may already have deleted one that an earlier transaction fired.
+func (c call) checkMembers(ctx context.Context, members []int64) error {
+	if len(members) == 0 {
+		return nil
+	}
+	if members[0] <= 0 {
+		return fmt.Errorf("%d %w", members[0], errNotAnEvent)
+	}
+	const sample = 100
+	newest := members[len(members)-1]
+	var plausible []bool
+	args := named.Args{"newest": newest, "events": members[max(0, len(members)-sample):]}
+	err := c.readLatest(ctx, sqldb.Query(&plausible, scan.One, c.sql.areEvents, args))
+	if err == nil && !plausible[0] {
+		return fmt.Errorf("%d %w", newest, errNotAnEvent)
+	}
+	return err
+}
+
+func explainDenial(err error) error {
+	if sqldb.IsDenied(err) {
+		return fmt.Errorf("%w: grant the role the permissions of docs/postgres.md or docs/mysql.md", err)
+	}
+	return err
 }

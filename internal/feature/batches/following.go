@@ -16,10 +16,10 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Any relay can end a batch, even one that does not declare the receivers of the following event, and the outcome must not
+// Any relay can end a batch, even one that does not declare the receivers of the completion event, and the outcome must not
 // depend on which one does. So Start plans that event, and stores it with its deliveries. The relay calls no function of
-// the program. Subscribers get a placeholder instead, so their own relay plans the event. To keep a receiver's order,
-// Fire needs the receiver's declaration. So a relay skips a batch with an ordered receiver that it does not declare.
+// the program. Subscribers get a placeholder instead, so their own relay plans the event. Ordered receivers are the
+// exception, which ordered.go handles.
 
 // following is the column next_event. It is a stored format, so it has its own fields instead of a waybill.Plan.
 type following struct {
@@ -47,7 +47,7 @@ type delivery struct {
 	UniqueKeys  []string      `json:"unique_keys,omitempty"`
 }
 
-// maxPayload limits the following event, because a relay has those of endedAtOnce batches in memory.
+// maxPayload limits the completion event, because a relay has those of endedAtOnce batches in memory.
 const maxPayload = 1 << 20
 
 func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name string) (_ following, err error) {
@@ -69,7 +69,7 @@ func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name st
 	heartbeat.Fired(ctx, reg, plan)
 	event := plan.Event
 	if len(event.Payload) > maxPayload {
-		return following{}, fmt.Errorf("the payload of %s has %d bytes: the limit for a following event is %d",
+		return following{}, fmt.Errorf("the payload of %s has %d bytes: the limit for a completion event is %d",
 			event.Name, len(event.Payload), maxPayload)
 	}
 	next := following{
@@ -143,7 +143,7 @@ func (r Result) addTo(headers map[string]string) {
 	}
 }
 
-// ResultIn reads the headers of a following event.
+// ResultIn reads the headers of a completion event.
 func ResultIn(headers map[string]string) (result Result, found bool) {
 	result.Name = headers[nameHeader]
 	for name, number := range result.numbers() {

@@ -1,7 +1,6 @@
 package batches
 
 import (
-	"context"
 	"sync/atomic"
 
 	"github.com/waybill-go/waybill/internal/feature/plug"
@@ -15,16 +14,14 @@ var Plug = plug.Feature{
 	Tables:     []string{"batch", "batch_member"},
 	Poll:       addToPoll,
 	PollGrants: []string{"batch"},
-	Keep: func(ctx context.Context, p plug.Prune) ([]int64, error) {
-		return MembersAmong(ctx, p.DB, p.Tx, p.Events)
-	},
-	Prune: func(ctx context.Context, p plug.Prune) error { return p.Tx.Write(ctx, Prune(p.DB, p.Keep)...) },
+	Keep:       neededMembers,
+	Prune:      prune,
 	Service: func(relay plug.Relay) plug.Service {
 		e := NewEnder(relay.Store, relay.Log)
 		return plug.Service{
 			Run:       e.Run,
 			CreateDue: e.Once,
-			Deliver:   e.Look,
+			Deliver:   e.endDue,
 			Notice:    func(_ store.Lane, work port.Work) { e.Notice(plug.Found[Work](work).AnyOpen) },
 		}
 	},

@@ -5,114 +5,160 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
-func init() { feature.Add(sqldb.MySQL, &mysql) }
+func init() { feature.Add(sqldb.MySQL, forBothFormats(mysql)) }
 
 // A member can have two rows, because a unique index would make the transactions of programs lock gaps.
 // The writes follow the rules of store/mysql/lock.go.
-var mysql = statements{
-	insert: `
-INSERT INTO waybill_batch (name, next_event, options, created_at, session_id)
-VALUES (@name, @next_event, @options, @now, @writer);
+func mysql(f format) *statements {
+	const (
+		batch   = `waybill_batch AS b FORCE INDEX (PRIMARY)`
+		byEnd   = `waybill_batch FORCE INDEX (by_end)`
+		byBatch = `waybill_batch_member AS m FORCE INDEX (by_batch)`
+		byEvent = `waybill_batch_member AS m FORCE INDEX (by_event)`
+		ofBatch = batch + ` STRAIGHT_JOIN ` + byBatch + ` ON b.id = @id AND batch_id = @id`
+		owed    = `waybill_delivery AS d FORCE INDEX (by_event)`
+		history = `waybill_history AS h FORCE INDEX (by_event)`
+
+		byID   = `SELECT id FROM waybill_batch WHERE id = @id AND @visible`
+		update = `UPDATE waybill_batch FORCE INDEX (PRIMARY) SET `
+		locked = ` WHERE id IN (@locked) AND ` + mysqlUnindexed
+
+		memberUnindexed = `COALESCE(session_id, 0) >= 0`
+	)
+	columns := f.columns()
+	children := f.either(`waybill_batch FORCE INDEX (by_parent) WHERE parent_id = @id`, `waybill_batch WHERE id = @id AND false`)
+	counts := func(row string) string {
+		return f.counts(`instr`, `CAST(JSON_QUOTE(CONVERT(`+row+`.receiver USING utf8mb4)) AS BINARY)`)
+	}
+	// These are conditions for the member m of the batch b.
+	isOwed := mysqlExists(owed + ` WHERE d.event_id = m.event_id AND ` + counts("d"))
+	hasFailed := mysqlExists(history + ` WHERE h.event_id = m.event_id AND is_failed = 1 AND ` + counts("h"))
+	blocks := `(` + isOwed + ` OR (w.failed AND ` + hasFailed + `))`
+	members := func(condition string) string {
+		return `SELECT event_id FROM ` + ofBatch + ` WHERE event_id > @after AND ` + condition + ` ORDER BY event_id LIMIT @limit`
+	}
+	parentIsOpen := f.either(mysqlExists(`waybill_batch AS p WHERE p.id = b.parent_id AND p.ended_at IS NULL`), `false`)
+	hasEvents := mysqlExists(byBatch + ` STRAIGHT_JOIN waybill_event AS e ON e.id = event_id WHERE batch_id = b.id`)
+
+	return &statements{
+		insert: `
+INSERT INTO waybill_batch (name, next_event, options, created_at, session_id` + f.either(", parent_id, receivers", "") + `)
+VALUES (@name, @next_event, @options, @now, @writer` + f.either(`, NULLIF(@parent, 0), NULLIF(@receivers, '')`, "") + `);
 SELECT 0 + LAST_INSERT_ID() LIMIT 1`, // ProxySQL would answer the plain form itself
-	share: mysqlSelection(mysqlByID, mysqlAcceptsMembers, sqldb.ShareLock).Read(`id`),
-	shareOfEvent: mysqlSelection(`
-SELECT DISTINCT batch_id FROM waybill_batch_member FORCE INDEX (by_event) WHERE event_id = @event AND @visible`,
-		mysqlAcceptsMembers, sqldb.ShareLock).Read(`id`),
-	addMembers: addMembersMySQL,
+		addMembers: addMembersMySQL,
+		areEvents: `
+SELECT ` + mysqlExists("waybill_event FORCE INDEX (PRIMARY) WHERE id IN (@events)") + `
+   AND @newest <= (SELECT max(id) FROM waybill_event)`,
 
-	anyOpen: `SELECT count(*) FROM (SELECT 1 FROM ` + mysqlByEnd + ` WHERE ended_at IS NULL LIMIT 1) AS one`,
+		anyOpen: `SELECT count(*) FROM (SELECT 1 FROM ` + byEnd + ` WHERE ended_at IS NULL LIMIT 1) AS one`,
 
-	one: `SELECT ` + columns + ` FROM waybill_batch WHERE id = @id`,
-	open: `
+		one:  `SELECT ` + columns + ` FROM waybill_batch WHERE id = @id`,
+		open: `SELECT ` + columns + ` FROM ` + byEnd + ` WHERE ended_at IS NULL AND id > @after ORDER BY id LIMIT @limit`,
+		children: `
 SELECT ` + columns + `
-  FROM ` + mysqlByEnd + ` WHERE ended_at IS NULL AND id > @after ORDER BY id LIMIT @limit`,
-	older: `
-SELECT ` + columns + `
-  FROM waybill_batch WHERE id < @before ORDER BY id DESC LIMIT @limit`,
-	lock: `
+  FROM ` + children + ` AND id > @after ORDER BY id LIMIT @limit`,
+		newest: `SELECT ` + columns + ` FROM waybill_batch WHERE id < @before ORDER BY id DESC LIMIT @limit`,
+		share:  mysqlSelection(`SELECT id FROM `+batch+` WHERE id IN (@batches) AND @visible`, `true`, sqldb.ShareLock).Read(columns),
+		lock: `
 SELECT ` + columns + `, next_event
-  FROM waybill_batch FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND ended_at IS NULL ORDER BY id FOR UPDATE SKIP LOCKED`,
-
-	blockers: blockersMySQL,
-	progress: `
-SELECT ` + columns + `, (SELECT count(*) FROM ` + mysqlDistinctMembers + `), owed.*, settled.*
+  FROM ` + batch + ` WHERE id IN (@ids) AND ended_at IS NULL ORDER BY id FOR UPDATE SKIP LOCKED`,
+		progress: `
+SELECT ` + columns + `, (SELECT count(DISTINCT event_id) FROM ` + byBatch + ` WHERE batch_id = @id), owed.*, settled.*, inside.*
   FROM waybill_batch,
-       (SELECT count(*) AS n, COALESCE(max(m.event_id), 0) AS newest
-          FROM ` + mysqlDistinctMembers + ` STRAIGHT_JOIN ` + mysqlOwed + ` ON d.event_id = m.event_id) AS owed,
-       (SELECT COALESCE(sum(outcome = 'succeeded'), 0) AS successes, COALESCE(sum(outcome = 'failed'), 0) AS failures,
-               COALESCE(sum(outcome = 'cancelled'), 0) AS cancels,
+       (SELECT count(DISTINCT d.id) AS n, COALESCE(max(m.event_id), 0) AS newest
+          FROM ` + ofBatch + ` STRAIGHT_JOIN ` + owed + ` ON d.event_id = m.event_id
+         WHERE ` + counts("d") + `) AS owed,
+       (SELECT count(DISTINCT IF(outcome = 'succeeded', h.id, NULL)) AS successes,
+               count(DISTINCT IF(outcome = 'failed', h.id, NULL)) AS failures,
+               count(DISTINCT IF(outcome = 'cancelled', h.id, NULL)) AS cancels,
                COALESCE(max(IF(outcome = 'failed', m.event_id, NULL)), 0) AS newest, max(h.ended_at) AS settled_at
-          FROM ` + mysqlDistinctMembers + ` STRAIGHT_JOIN ` + mysqlHistory + ` ON h.event_id = m.event_id
-         WHERE retried_at IS NULL) AS settled
+          FROM ` + ofBatch + ` STRAIGHT_JOIN ` + history + ` ON h.event_id = m.event_id
+         WHERE retried_at IS NULL AND ` + counts("h") + `) AS settled,
+       ` + nested(children) + `
  WHERE id = @id`,
-	members: `
-SELECT DISTINCT event_id FROM ` + mysqlMembers + ` WHERE batch_id = @id AND event_id > @after ORDER BY event_id LIMIT @limit`,
 
-	end: `
+		blockers: func(watches []watch) sqldb.Statement {
+			rows := make([]string, len(watches))
+			for i, w := range watches {
+				rows[i] = fmt.Sprintf("SELECT %d AS batch, %d AS event, %t AS failed", w.Batch, w.Event, w.Failed)
+			}
+			return sqldb.Exec(`
+SELECT b.id, COALESCE(
+       (SELECT event_id FROM ` + byBatch + ` WHERE batch_id = w.batch AND event_id = w.event AND ` + blocks + ` LIMIT 1),
+       (SELECT event_id FROM ` + byBatch + ` WHERE batch_id = w.batch AND ` + blocks + `
+         ORDER BY batch_id DESC, event_id DESC LIMIT 1), 0)
+  FROM (` + strings.Join(rows, " UNION ALL ") + `) AS w STRAIGHT_JOIN ` + batch + ` ON b.id = w.batch`)
+		},
+		members:       members(`true`),
+		owedMembers:   members(isOwed),
+		failedMembers: members(hasFailed),
+		memberships: `
+SELECT event_id, b.id, ` + f.either(receiversSQL, "NULL") + `
+  FROM ` + byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id WHERE event_id IN (@events)`,
+		failedOfOpen: `
+SELECT b.id, count(DISTINCT h.id), min(h.ended_at)
+  FROM waybill_history AS h FORCE INDEX (by_failure)
+       STRAIGHT_JOIN ` + byEvent + ` ON m.event_id = h.event_id STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
+ WHERE is_failed = 1 AND b.ended_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
+
+		belongs: func(row, id string) string {
+			return mysqlExists(byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
+        WHERE m.event_id = ` + row + `.event_id AND batch_id = ` + id + ` AND ` + counts(row))
+		},
+		isMember: func(id string) string {
+			return `event_id IN (SELECT event_id FROM ` + byBatch + ` WHERE batch_id = ` + id + `)`
+		},
+
+		end: `
 UPDATE waybill_batch
    SET ended_at = @now, next_event = NULL, state = NULL, fired_id = NULLIF(@fired, 0), members = @members,
        succeeded = @succeeded, failed = @failed, cancelled = @cancelled
  WHERE id = @id`,
-	deleteMembers: `
-DELETE waybill_batch_member FROM waybill_batch_member FORCE INDEX (by_batch)
- WHERE batch_id = @id AND COALESCE(session_id, 0) >= 0`,
+		setState:   mysqlSelection(byID, `ended_at IS NULL`, sqldb.SkipLocked).Change(update + `state = @state` + locked),
+		setOptions: mysqlSelection(byID, `true`, sqldb.SkipLocked).Change(update + `options = @options` + locked),
+		cancel: mysqlSelection(byID, `ended_at IS NULL`, sqldb.AwaitLocked).Change(
+			update + `cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL, session_id = @writer` + locked),
 
-	setState: mysqlSelection(mysqlByID, `ended_at IS NULL`, sqldb.SkipLocked).Change(
-		mysqlUpdate + `state = @state` + mysqlLocked),
-	cancel: mysqlSelection(mysqlByID, `ended_at IS NULL`, sqldb.AwaitLocked).Change(
-		mysqlUpdate + `cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL, session_id = @writer` + mysqlLocked),
-
-	membersAmong: `SELECT event_id FROM waybill_batch_member FORCE INDEX (by_event) WHERE event_id IN (@events)`,
-	deleteEnded: mysqlSelection(
-		`SELECT id FROM `+mysqlByEnd+` WHERE ended_at < @now - @keep AND @visible ORDER BY ended_at LIMIT 5000`,
-		`true`, sqldb.SkipLocked).Change(`DELETE waybill_batch FROM waybill_batch FORCE INDEX (PRIMARY)` + mysqlLocked),
+		neededAmong: `
+SELECT event_id FROM ` + byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
+ WHERE event_id IN (@events) AND (b.ended_at IS NULL OR ` + mysqlExists(owed+" WHERE d.event_id = b.fired_id") + `)`,
+		forgetEvents: sqldb.Selection{
+			Table: "waybill_batch_member", Unindexed: memberUnindexed, Condition: `true`, Lock: sqldb.SkipLocked,
+			Find: `SELECT id FROM ` + byEvent + ` WHERE event_id IN (@events) AND @visible`,
+		}.Change(`
+DELETE waybill_batch_member FROM waybill_batch_member FORCE INDEX (PRIMARY) WHERE id IN (@locked) AND ` + memberUnindexed),
+		deleteEnded: mysqlSelection(`
+SELECT b.id FROM (SELECT id FROM `+byEnd+` WHERE ended_at < @now - @keep AND @visible ORDER BY ended_at LIMIT 5000) AS oldest
+       STRAIGHT_JOIN `+batch+` ON b.id = oldest.id WHERE NOT `+parentIsOpen+` AND NOT `+hasEvents,
+			`true`, sqldb.SkipLocked).Change(`DELETE waybill_batch FROM waybill_batch FORCE INDEX (PRIMARY)` + locked),
+		deleteMembers: `
+DELETE waybill_batch_member FROM waybill_batch_member FORCE INDEX (by_batch) WHERE batch_id IN (@batches) AND ` + memberUnindexed,
+	}
 }
 
-const (
-	mysqlByID           = `SELECT id FROM waybill_batch WHERE id = @id AND @visible`
-	mysqlAcceptsMembers = `ended_at IS NULL AND cancelled_at IS NULL`
+const mysqlUnindexed = `created_at <> 0`
 
-	mysqlUpdate    = `UPDATE waybill_batch FORCE INDEX (PRIMARY) SET `
-	mysqlLocked    = ` WHERE id IN (@locked) AND ` + mysqlUnindexed
-	mysqlUnindexed = `created_at <> 0`
-
-	mysqlByEnd           = `waybill_batch FORCE INDEX (by_end)`
-	mysqlMembers         = `waybill_batch_member AS m FORCE INDEX (by_batch)`
-	mysqlDistinctMembers = `(SELECT DISTINCT event_id FROM ` + mysqlMembers + ` WHERE batch_id = @id) AS m`
-	mysqlOwed            = `waybill_delivery AS d FORCE INDEX (by_event)`
-	mysqlHistory         = `waybill_history AS h FORCE INDEX (by_event)`
-)
+// mysqlExists takes what follows FROM. With EXISTS, the planner could read a whole table first.
+func mysqlExists(from string) string { return `((SELECT 1 FROM ` + from + ` LIMIT 1) IS NOT NULL)` }
 
 func mysqlSelection(find, condition string, lock sqldb.RowLock) sqldb.Selection {
 	return sqldb.Selection{Table: "waybill_batch", Unindexed: mysqlUnindexed, Find: find, Condition: condition, Lock: lock}
 }
 
-func addMembersMySQL(id int64, events []int64) sqldb.Statement {
+func addMembersMySQL(id int64, events []int64, receivers string) sqldb.Statement {
+	columns, values := `batch_id, event_id, session_id`, `(%d,%d,@writer)`
+	args := named.Args{}
+	if receivers != "" {
+		args["receivers"] = receivers
+		columns, values = columns+`, receivers`, `(%d,%d,@writer,@receivers)`
+	}
 	rows := make([]string, len(events))
 	for i, event := range events {
-		rows[i] = fmt.Sprintf("(%d,%d,@writer)", id, event)
+		rows[i] = fmt.Sprintf(values, id, event)
 	}
-	return sqldb.Exec(`INSERT INTO waybill_batch_member (batch_id, event_id, session_id) VALUES ` + strings.Join(rows, ","))
-}
-
-func blockersMySQL(watches []watch) sqldb.Statement {
-	rows := make([]string, len(watches))
-	for i, w := range watches {
-		rows[i] = fmt.Sprintf("SELECT %d AS batch, %d AS event, %t AS failed", w.Batch, w.Event, w.Failed)
-	}
-	return sqldb.Exec(`
-SELECT w.batch, COALESCE(CASE WHEN ` + mysqlBlocks(`w.event`) + ` THEN w.event END, (
-       SELECT event_id FROM ` + mysqlMembers + ` WHERE batch_id = w.batch AND ` + mysqlBlocks(`m.event_id`) + `
-        ORDER BY batch_id DESC, event_id DESC LIMIT 1), 0)
-  FROM (` + strings.Join(rows, ` UNION ALL `) + `) AS w`)
-}
-
-// mysqlBlocks returns the condition that a member keeps the batch of the watch w open. With EXISTS, the planner could
-// read a whole table first.
-func mysqlBlocks(event string) string {
-	return `(
-       (SELECT 1 FROM ` + mysqlOwed + ` WHERE d.event_id = ` + event + ` LIMIT 1) IS NOT NULL
-    OR (w.failed AND (SELECT 1 FROM ` + mysqlHistory + ` WHERE h.event_id = ` + event + ` AND is_failed = 1 LIMIT 1) IS NOT NULL))`
+	text := `INSERT INTO waybill_batch_member (` + columns + `) VALUES ` + strings.Join(rows, ",")
+	return sqldb.Exec(text, args)
 }

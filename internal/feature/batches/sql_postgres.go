@@ -2,97 +2,152 @@ package batches
 
 import "github.com/waybill-go/waybill/internal/storage/sqldb"
 
-func init() { feature.Add(sqldb.Postgres, &postgres) }
+func init() { feature.Add(sqldb.Postgres, forBothFormats(postgres)) }
 
-// FOR KEY SHARE conflicts with the FOR UPDATE of lock, but not with the UPDATE of cancel.
+// FOR KEY SHARE conflicts with the FOR UPDATE of lock, but not with the UPDATE of cancel and setOptions.
 //
-// Each OFFSET 0, and the empty text after outcome, keeps the planner to the index of one event.
-var postgres = statements{
-	insert: `
-INSERT INTO waybill.batch (name, next_event, options, created_at)
-VALUES (@name::text, @next_event::text::json, @options::text::json, now()) RETURNING id`,
-	share: sqldb.Plain(`
-SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` AND cancelled_at IS NULL FOR KEY SHARE`),
-	shareOfEvent: sqldb.Plain(`
-SELECT id FROM waybill.batch
- WHERE id = ANY(ARRAY(SELECT batch_id FROM waybill.batch_member WHERE event_id = @event::bigint)) AND ` + postgresIsOpen + ` AND cancelled_at IS NULL
- ORDER BY id FOR KEY SHARE`),
-	addMembers: withMembers(`
-INSERT INTO waybill.batch_member (batch_id, event_id) SELECT @id::bigint, unnest(@events::bigint[]) ON CONFLICT DO NOTHING`),
+// Each OFFSET 0, and the empty text after outcome, keeps the planner to the index of one event. A comparison of rows
+// keeps it to the primary key of the members, because their index of events also has the members of other batches.
+func postgres(f format) *statements {
+	columns := f.columns()
+	children := `waybill.batch WHERE ` + f.either(`parent_id = @id::bigint`, `id = @id::bigint AND false`)
+	counts := func(row string) string { return f.counts(`strpos`, `to_json(`+row+`.receiver)::text`) }
+	// These are conditions for the member m of the batch b.
+	isOwed := `EXISTS (SELECT FROM waybill.delivery AS d WHERE event_id = m.event_id AND ` + counts("d") + ` OFFSET 0)`
+	hasFailed := `EXISTS (
+       SELECT FROM waybill.history AS h
+        WHERE event_id = m.event_id AND outcome || '' = 'failed' AND retried_at IS NULL AND ` + counts("h") + ` OFFSET 0)`
+	blocks := `(` + isOwed + ` OR (w.failed AND ` + hasFailed + `))`
+	members := func(condition string) string {
+		return `
+SELECT event_id FROM waybill.batch AS b CROSS JOIN LATERAL (
+       SELECT event_id FROM waybill.batch_member AS m
+        WHERE batch_id <= b.id AND (batch_id, event_id) > (b.id, @after::bigint) AND ` + condition + `
+        ORDER BY batch_id, event_id LIMIT @limit::integer) AS found
+ WHERE b.id = @id::bigint ORDER BY event_id`
+	}
+	const withBatch = ` CROSS JOIN LATERAL (SELECT * FROM waybill.batch WHERE id = m.batch_id OFFSET 0) AS b`
+	parentIsOpen := f.either(`EXISTS (SELECT FROM waybill.batch WHERE id = b.parent_id AND `+postgresIsOpen+` OFFSET 0)`, `false`)
 
-	anyOpen: `SELECT count(*) FROM (SELECT FROM waybill.batch WHERE ended_at IS NULL ORDER BY ended_at, id LIMIT 1) AS first`,
-	mayRead: `SELECT has_table_privilege(/*name*/'waybill.batch', 'SELECT')::integer`,
+	return &statements{
+		insert: `
+INSERT INTO waybill.batch (name, next_event, options, created_at` + f.either(", parent_id, receivers", "") + `)
+VALUES (@name::text, @next_event::text::json, @options::text::json, now()
+       ` + f.either(`, NULLIF(@parent::bigint, 0), NULLIF(@receivers::text, '')`, "") + `) RETURNING id`,
+		addMembers: f.withMembers(`
+INSERT INTO waybill.batch_member (batch_id, event_id` + f.either(", receivers", "") + `)
+SELECT @id::bigint, unnest(@events::bigint[])` + f.either(`, NULLIF(@receivers::text, '')`, "") + ` ON CONFLICT DO NOTHING`),
+		// Above READ COMMITTED, the snapshot can lack an event, and reading events would make transactions conflict.
+		areEvents: `
+SELECT CASE WHEN NOT has_sequence_privilege(/*name*/'waybill.event_id_seq', 'USAGE, SELECT') THEN true
+            WHEN @newest::bigint > COALESCE(pg_sequence_last_value(/*name*/'waybill.event_id_seq'), 0) THEN false
+            WHEN current_setting('transaction_isolation') <> 'read committed' THEN true
+            ELSE (SELECT count(id) > 0 FROM waybill.event WHERE id = ANY(@events::bigint[])) END`,
 
-	one: `SELECT ` + columns + ` FROM waybill.batch WHERE id = @id::bigint`,
-	// The order is that of the index of ended_at, because the primary key would lead through all ended batches.
-	open: `
+		anyOpen: `SELECT count(*) FROM (SELECT FROM waybill.batch WHERE ended_at IS NULL ORDER BY ended_at, id LIMIT 1) AS first`,
+		mayRead: `SELECT has_table_privilege(/*name*/'waybill.batch', 'SELECT')::integer`,
+
+		one: `SELECT ` + columns + ` FROM waybill.batch WHERE id = @id::bigint`,
+		// The order is that of the index of ended_at, because the primary key would lead through all ended batches.
+		open: `
 SELECT ` + columns + `
   FROM waybill.batch WHERE ended_at IS NULL AND id > @after::bigint ORDER BY ended_at, id LIMIT @limit::integer`,
-	older: `
+		children: `
+SELECT ` + columns + `
+  FROM (SELECT * FROM ` + children + ` OFFSET 0) AS b
+ WHERE id > @after::bigint ORDER BY id LIMIT @limit::integer`,
+		newest: `
 SELECT ` + columns + `
   FROM waybill.batch WHERE id < @before::bigint ORDER BY id DESC LIMIT @limit::integer`,
-	lock: `
+		share: sqldb.Plain(`SELECT ` + columns + ` FROM waybill.batch WHERE id = ANY(@batches::bigint[]) ORDER BY id FOR KEY SHARE`),
+		lock: `
 SELECT ` + columns + `, next_event
   FROM waybill.batch WHERE id = ANY(@ids::bigint[]) AND ` + postgresIsOpen + `
  ORDER BY id FOR UPDATE SKIP LOCKED`,
-
-	// The comparison of rows leaves only the primary key. The index of events also has the members of other batches.
-	blockers: withWatches(`
-SELECT w.batch, COALESCE(CASE WHEN ` + postgresBlocks(`w.event`) + ` THEN w.event END, (
-       SELECT event_id FROM waybill.batch_member AS m
-        WHERE batch_id >= w.batch AND (batch_id, event_id) < (w.batch + 1, 0) AND ` + postgresBlocks(`m.event_id`) + `
-        ORDER BY batch_id DESC, event_id DESC LIMIT 1), 0)
-  FROM json_to_recordset(@watches::text::json) AS w (batch bigint, event bigint, failed boolean)`),
-	progress: `
-SELECT ` + columns + `, owed.*, settled.*
-  FROM waybill.batch,
+		progress: `
+SELECT ` + columns + `, owed.*, settled.*, inside.*
+  FROM waybill.batch AS b, LATERAL
        (SELECT count(*), COALESCE(sum(n), 0)::bigint, COALESCE(max(event_id) FILTER (WHERE n > 0), 0)
           FROM waybill.batch_member AS m
-         CROSS JOIN LATERAL (SELECT count(*) FROM waybill.delivery WHERE event_id = m.event_id) AS d (n)
-         WHERE batch_id = @id::bigint) AS owed,
+         CROSS JOIN LATERAL (
+               SELECT count(*) FROM waybill.delivery AS d WHERE event_id = m.event_id AND ` + counts("d") + `) AS d (n)
+         WHERE batch_id = @id::bigint) AS owed, LATERAL
        (SELECT count(*) FILTER (WHERE outcome = 'succeeded'), count(*) FILTER (WHERE outcome = 'failed'),
                count(*) FILTER (WHERE outcome = 'cancelled'),
-               COALESCE(max(event_id) FILTER (WHERE outcome = 'failed'), 0), max(ended_at)
+               COALESCE(max(event_id) FILTER (WHERE outcome = 'failed'), 0), max(h.ended_at)
           FROM waybill.batch_member AS m
          CROSS JOIN LATERAL (
-               SELECT outcome, ended_at FROM waybill.history WHERE event_id = m.event_id AND retried_at IS NULL OFFSET 0) AS h
-         WHERE batch_id = @id::bigint) AS settled
+               SELECT outcome, ended_at FROM waybill.history AS h
+                WHERE event_id = m.event_id AND retried_at IS NULL AND ` + counts("h") + ` OFFSET 0) AS h
+         WHERE batch_id = @id::bigint) AS settled,
+       ` + nested(children) + `
  WHERE id = @id::bigint`,
-	members: `
-SELECT event_id FROM waybill.batch_member
- WHERE batch_id <= @id::bigint AND (batch_id, event_id) > (@id::bigint, @after::bigint)
- ORDER BY batch_id, event_id LIMIT @limit::integer`,
 
-	end: `
+		blockers: withWatches(`
+SELECT b.id, COALESCE((
+       SELECT event_id FROM waybill.batch_member AS m WHERE batch_id = b.id AND event_id = w.event AND ` + blocks + `), (
+       SELECT event_id FROM waybill.batch_member AS m
+        WHERE batch_id >= b.id AND (batch_id, event_id) < (b.id + 1, 0) AND ` + blocks + `
+        ORDER BY batch_id DESC, event_id DESC LIMIT 1), 0)
+  FROM json_to_recordset(@watches::text::json) AS w (batch bigint, event bigint, failed boolean)
+ CROSS JOIN LATERAL (SELECT * FROM waybill.batch WHERE id = w.batch OFFSET 0) AS b`),
+		members:       members(`true`),
+		owedMembers:   members(isOwed),
+		failedMembers: members(hasFailed),
+		memberships: `
+SELECT event_id, b.id, ` + f.either(receiversSQL, "NULL") + `
+  FROM waybill.batch_member AS m` + withBatch + ` WHERE event_id = ANY(@events::bigint[])`,
+		failedOfOpen: `
+SELECT b.id, count(*), min(h.ended_at)
+  FROM waybill.history AS h
+ CROSS JOIN LATERAL (SELECT * FROM waybill.batch_member WHERE event_id = h.event_id OFFSET 0) AS m` + withBatch + `
+ WHERE outcome = 'failed' AND retried_at IS NULL AND b.ended_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
+
+		belongs: func(row, id string) string {
+			return `EXISTS (
+       SELECT FROM (SELECT * FROM waybill.batch_member WHERE event_id = ` + row + `.event_id OFFSET 0) AS m` + withBatch + `
+        WHERE batch_id = ` + id + ` AND ` + counts(row) + ` OFFSET 0)`
+		},
+		isMember: func(id string) string {
+			return `event_id = ANY(ARRAY(SELECT event_id FROM waybill.batch_member WHERE batch_id = ` + id + `))`
+		},
+
+		end: `
 UPDATE waybill.batch
    SET ended_at = now(), next_event = NULL, state = NULL, fired_id = NULLIF(@fired::bigint, 0), members = @members::bigint,
        succeeded = @succeeded::bigint, failed = @failed::bigint, cancelled = @cancelled::bigint
  WHERE id = @id::bigint`,
-	deleteMembers: `DELETE FROM waybill.batch_member WHERE batch_id = @id::bigint`,
-	setState: sqldb.Plain(`
+		setState: sqldb.Plain(`
 UPDATE waybill.batch SET state = @state::text::json
  WHERE id = (SELECT id FROM waybill.batch WHERE id = @id::bigint AND ` + postgresIsOpen + ` FOR UPDATE SKIP LOCKED)`),
-	cancel: sqldb.Plain(`
+		setOptions: sqldb.Plain(`
+UPDATE waybill.batch SET options = @options::text::json
+ WHERE id = (SELECT id FROM waybill.batch WHERE id = @id::bigint FOR NO KEY UPDATE SKIP LOCKED)`),
+		cancel: sqldb.Plain(`
 UPDATE waybill.batch SET cancelled_at = COALESCE(cancelled_at, now()), next_event = NULL
  WHERE id = @id::bigint AND ` + postgresIsOpen + ` RETURNING id`),
 
-	membersAmong: `SELECT event_id FROM waybill.batch_member WHERE event_id = ANY(@events::bigint[])`,
-	// A snapshot from before a cancel can add members even after the end.
-	deleteEnded: sqldb.Plain(`
-WITH deleted AS (
-    DELETE FROM waybill.batch WHERE id = ANY(ARRAY(
-           SELECT id FROM waybill.batch WHERE ended_at < now() - @keep::bigint * interval '1 microsecond'
-            ORDER BY ended_at LIMIT 5000 FOR UPDATE SKIP LOCKED)) RETURNING id)
-DELETE FROM waybill.batch_member WHERE batch_id = ANY(ARRAY(SELECT id FROM deleted))`),
+		neededAmong: `
+SELECT event_id FROM waybill.batch_member AS m` + withBatch + `
+ WHERE event_id = ANY(@events::bigint[])
+   AND (b.ended_at IS NULL OR EXISTS (SELECT FROM waybill.delivery WHERE event_id = b.fired_id OFFSET 0))`,
+		forgetEvents: sqldb.Plain(`DELETE FROM waybill.batch_member WHERE event_id = ANY(@events::bigint[])`),
+		deleteEnded: sqldb.Plain(`
+DELETE FROM waybill.batch WHERE id = ANY(ARRAY(
+       SELECT id FROM waybill.batch AS b
+        WHERE id = ANY(ARRAY(
+              SELECT id FROM waybill.batch WHERE ended_at < now() - @keep::bigint * interval '1 microsecond'
+               ORDER BY ended_at LIMIT 5000))
+          AND NOT ` + parentIsOpen + ` AND (
+              SELECT event_id FROM waybill.batch_member AS m
+               WHERE batch_id <= b.id AND (batch_id, event_id) > (b.id, 0)
+                 AND EXISTS (SELECT FROM waybill.event WHERE id = m.event_id OFFSET 0)
+               ORDER BY batch_id, event_id LIMIT 1) IS NULL
+          FOR UPDATE SKIP LOCKED))
+RETURNING id`),
+		deleteMembers: `DELETE FROM waybill.batch_member WHERE batch_id = ANY(@batches::bigint[])`,
+	}
 }
 
 // postgresIsOpen matches no index, so that a batch is found by its id and not among all open ones.
 const postgresIsOpen = `COALESCE(ended_at IS NULL, false)`
-
-// postgresBlocks returns the condition that a member keeps the batch of the watch w open.
-func postgresBlocks(event string) string {
-	return `(
-       EXISTS (SELECT FROM waybill.delivery WHERE event_id = ` + event + ` OFFSET 0)
-    OR (w.failed AND EXISTS (
-       SELECT FROM waybill.history WHERE event_id = ` + event + ` AND outcome || '' = 'failed' AND retried_at IS NULL OFFSET 0)))`
-}

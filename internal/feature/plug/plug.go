@@ -107,7 +107,8 @@ type Service struct {
 	// CleanUp at the end.
 	CreateDue, CleanUp func(context.Context)
 
-	// Package waybilltest has no relay, and calls these from its functions of the same names.
-	Deliver func(context.Context) error
+	// Package waybilltest has no relay, and calls these from its functions of the same names. It calls Deliver
+	// before each delivery, and runs the deliveries of the returned events first.
+	Deliver func(context.Context) (fired []int64, err error)
 	Advance func(ctx context.Context, now time.Time) error
 }

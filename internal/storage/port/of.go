@@ -181,6 +181,8 @@ func (foreign) InterruptRuns(context.Context, store.Filter) (int, error) {
 	return 0, sqldb.Unsupported("this store cannot cancel a running delivery: use PostgreSQL, MySQL or SQLite")
 }
 
+func (foreign) CancelRetries(context.Context, store.Filter) error { return nil }
+
 func (foreign) Interrupted(context.Context, []int64) ([]int64, error) { return nil, nil }
 
 func (foreign) ForgetRules() {}

@@ -84,7 +84,10 @@ type Driver interface {
 	// InterruptRuns interrupts the runs of a filter, and returns how many. It ignores the status and the limit.
 	// It also locks the other owed rows, so that a Cancel in the same transaction finds all that are not interrupted.
 	InterruptRuns(ctx context.Context, filter store.Filter) (int, error)
-	// Interrupted returns those of the deliveries that are interrupted.
+	// CancelRetries is InterruptRuns, except that the runs may finish undisturbed. It does nothing on tables that are too
+	// old for that.
+	CancelRetries(ctx context.Context, filter store.Filter) error
+	// Interrupted returns those of the deliveries whose runs InterruptRuns has asked to stop.
 	Interrupted(ctx context.Context, ids []int64) ([]int64, error)
 
 	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
