@@ -5,7 +5,7 @@
 // the event that should follow them, called the completion event:
 //
 //	id, err := store.Fire(ctx, tx, PhotoUploaded{ID: 7}) // for each photo
-//	_, err = batch.Start(ctx, store, tx, AlbumUploaded{ID: 1}, ids)
+//	_, err = batch.Start(ctx, store, tx, AlbumUploaded{ID: 1}, ids, batch.Options{Receivers: batch.Only("photo.resize")})
 //
 // When every member has finished, whether it succeeded, failed or was cancelled, Waybill fires the completion event,
 // exactly once. Its receivers are ordinary receivers, and can find out how the members ended with [ResultFrom] and

@@ -59,7 +59,8 @@ func Example() {
 		}
 		members = append(members, id)
 	}
-	if _, err := batch.Start(ctx, store, waybill.FromSQL(tx), AlbumResized{Title: "Summer"}, members); err != nil {
+	options := batch.Options{Receivers: batch.Only("photo.resize")}
+	if _, err := batch.Start(ctx, store, waybill.FromSQL(tx), AlbumResized{Title: "Summer"}, members, options); err != nil {
 		log.Fatal(err)
 	}
 	if err := tx.Commit(); err != nil {

@@ -102,3 +102,15 @@ func TestCancelReachesNestedBatches(t *testing.T) {
 		b.equal("cancelled batches", b.db.Count("batch WHERE ended_at IS NOT NULL AND cancelled_at IS NOT NULL"), 8)
 	})
 }
+
+func TestMemberThatRunsAgainAfterTheEndStartsABatchOfItsOwn(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.withFolders(b.gallery())
+		id, _ := b.start(st, album{"outer"}, plain, folder{Name: "late"})
+		b.cancel(st, store.Filter{Batch: id})
+		b.run(st)
+		b.after(2*time.Second, "outer 0/0/1")
+		must(ops.Retry(b.Context(), st, store.Filter{Batch: id, Status: waybill.Cancelled}, byAnn))(b)
+		b.after(3*time.Second, "late 0/0/0", "outer 0/0/1")
+	})
+}

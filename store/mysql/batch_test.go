@@ -131,7 +131,7 @@ func TestTheEndOfABatchWaitsForNoProducer(t *testing.T) {
 			services.MySQLExec(s.T, s.url, `ANALYZE TABLE waybill_batch, waybill_batch_member`)
 			s.endBatches(2)
 			time.Sleep(time.Hour)
-			_, err := s.store.Prune(s.ctx, store.PruneRequest{Keep: time.Minute})
+			_, err := s.store.Prune(s.ctx, store.PruneRequest{Keep: time.Minute, Limit: 3 * n})
 			s.must(err)
 			s.equal("batches and members", []int{s.count(`waybill_batch`), s.count(`waybill_batch_member`)}, []int{0, 0})
 			s.must(producer.Commit())

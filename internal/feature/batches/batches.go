@@ -94,12 +94,17 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 		Name: name, Event: next.Name, WaitForFailed: request.WaitForFailed, Ordered: next.ordered(c.registry),
 		Receivers: withAllKeys(c.registry, request.Receivers),
 	}
-	err = c.addMembers(ctx, request.Members, func(ctx context.Context, tx sqldb.Writer) (_ []Batch, err error) {
+	insert := func(ctx context.Context, tx sqldb.Writer) (_ []Batch, err error) {
 		if b.Parent, err = c.nestIn(ctx, tx, current); err == nil {
 			b.ID, err = c.insert(ctx, tx, b, next)
 		}
 		return []Batch{b}, err
-	})
+	}
+	err = c.explainEnd(ctx, c.addMembers(ctx, request.Members, insert), current)
+	if errors.Is(err, ErrEnded) && !errors.Is(err, ErrCancelled) { // an operator has retried the member after the end
+		current = nil
+		err = c.addMembers(ctx, request.Members, insert)
+	}
 	return b.ID, err
 }
 
@@ -161,28 +166,41 @@ func (c call) currentBatches(ctx context.Context) (ids []int64, err error) {
 	return nil, waybill.Permanent(ErrNoBatch)
 }
 
-// share returns those of the batches that accept members, and keeps them from ending until the commit. If there are
-// none because of a cancel, it returns the error that makes the caller's run count as cancelled.
+// share returns those of the batches that accept members, and keeps them from ending until the commit.
 func (c call) share(ctx context.Context, tx sqldb.Writer, ids []int64) (found []Batch, err error) {
-	if err := tx.Write(ctx, sqldb.Collect(&found, scanBatch, c.sql.share(named.Args{"batches": ids}))); err != nil {
-		return nil, err
+	err = tx.Write(ctx, sqldb.Collect(&found, scanBatch, c.sql.share(named.Args{"batches": ids})))
+	if err == nil && len(found) == 0 {
+		err = waybill.Permanent(ErrEnded)
 	}
-	anyCancelled := slices.ContainsFunc(found, Batch.isCancelled)
-	found = slices.DeleteFunc(found, func(b Batch) bool { return b.isCancelled() || !b.EndedAt.IsZero() })
-	if len(found) == 0 && anyCancelled {
-		return nil, waybill.Cancel(waybill.Permanent(ErrCancelled))
-	}
-	return found, nil
+	return found, err
 }
 
-// nestIn returns the one of the batches that a new batch belongs to, or 0 if none is open.
+// explainEnd replaces the ErrEnded of share if one of the batches was cancelled, so that the caller's run counts as
+// cancelled too.
+func (c call) explainEnd(ctx context.Context, err error, ids []int64) error {
+	if !errors.Is(err, ErrEnded) {
+		return err
+	}
+	for _, id := range ids {
+		var found []Batch
+		if err := c.readLatest(ctx, sqldb.Query(&found, scanBatch, c.sql.one, named.Args{"id": id})); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(found, Batch.isCancelled) {
+			return waybill.Cancel(waybill.Permanent(ErrCancelled))
+		}
+	}
+	return err
+}
+
+// nestIn returns the one of the batches that a new batch belongs to, or 0 if ids is empty.
 func (c call) nestIn(ctx context.Context, tx sqldb.Writer, ids []int64) (parent int64, err error) {
 	if len(ids) == 0 {
 		return 0, nil
 	}
 	open, err := c.share(ctx, tx, ids)
 	switch {
-	case len(open) == 0:
+	case err != nil:
 		return 0, err
 	case len(open) > 1:
 		return 0, waybill.Permanent(fmt.Errorf("a batch can only be nested in one other, and the running delivery belongs "+
@@ -205,9 +223,10 @@ func (c call) insert(ctx context.Context, tx sqldb.Writer, b Batch, next followi
 }
 
 func (c call) addTo(ctx context.Context, ids, members []int64) error {
-	return c.addMembers(ctx, members, func(ctx context.Context, tx sqldb.Writer) ([]Batch, error) {
+	err := c.addMembers(ctx, members, func(ctx context.Context, tx sqldb.Writer) ([]Batch, error) {
 		return c.share(ctx, tx, ids)
 	})
+	return c.explainEnd(ctx, err, ids)
 }
 
 // membersAtOnce limits the members of one statement, because each statement has the time of one call.
@@ -223,9 +242,6 @@ func (c call) addMembers(ctx context.Context, members []int64, lock func(context
 	}
 	return explainDenial(c.db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
 		open, err := lock(ctx, tx)
-		if err == nil && len(open) == 0 {
-			err = waybill.Permanent(ErrEnded)
-		}
 		if err := cmp.Or(err, wrongIDs); err != nil {
 			return err
 		}

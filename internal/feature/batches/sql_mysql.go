@@ -61,7 +61,8 @@ SELECT ` + mysqlExists("waybill_event FORCE INDEX (PRIMARY) WHERE id IN (@events
 SELECT ` + columns + `
   FROM ` + children + ` AND id > @after ORDER BY id LIMIT @limit`,
 		newest: `SELECT ` + columns + ` FROM waybill_batch WHERE id < @before ORDER BY id DESC LIMIT @limit`,
-		share:  mysqlSelection(`SELECT id FROM `+batch+` WHERE id IN (@batches) AND @visible`, `true`, sqldb.ShareLock).Read(columns),
+		share: mysqlSelection(`SELECT id FROM `+batch+` WHERE id IN (@batches) AND @visible`,
+			`ended_at IS NULL AND cancelled_at IS NULL`, sqldb.ShareLock).Read(columns),
 		lock: `
 SELECT ` + columns + `, next_event
   FROM ` + batch + ` WHERE id IN (@ids) AND ended_at IS NULL ORDER BY id FOR UPDATE SKIP LOCKED`,

@@ -59,7 +59,10 @@ SELECT ` + columns + `
 		newest: `
 SELECT ` + columns + `
   FROM waybill.batch WHERE id < @before::bigint ORDER BY id DESC LIMIT @limit::integer`,
-		share: sqldb.Plain(`SELECT ` + columns + ` FROM waybill.batch WHERE id = ANY(@batches::bigint[]) ORDER BY id FOR KEY SHARE`),
+		share: sqldb.Plain(`
+SELECT ` + columns + `
+  FROM waybill.batch WHERE id = ANY(@batches::bigint[]) AND ` + postgresIsOpen + ` AND cancelled_at IS NULL
+ ORDER BY id FOR KEY SHARE`),
 		lock: `
 SELECT ` + columns + `, next_event
   FROM waybill.batch WHERE id = ANY(@ids::bigint[]) AND ` + postgresIsOpen + `

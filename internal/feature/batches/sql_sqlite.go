@@ -53,7 +53,8 @@ SELECT ` + columns + `
 SELECT ` + columns + `
   FROM ` + children + ` AND id > @after ORDER BY id LIMIT @limit`,
 		newest: `SELECT ` + columns + ` FROM waybill_batch WHERE id < @before ORDER BY id DESC LIMIT @limit`,
-		share:  sqldb.Plain(`SELECT ` + columns + ` FROM ` + batch + ` WHERE id IN (SELECT value FROM json_each(@batches)) ORDER BY id`),
+		share: sqldb.Plain(`SELECT ` + columns + ` FROM ` + batch + ` WHERE id IN (SELECT value FROM json_each(@batches))
+   AND ended_at IS NULL AND cancelled_at IS NULL ORDER BY id`),
 		lock: `
 SELECT ` + columns + `, next_event
   FROM ` + batch + ` WHERE id IN (SELECT value FROM json_each(@ids)) AND ended_at IS NULL ORDER BY id`,

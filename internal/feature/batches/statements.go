@@ -28,7 +28,7 @@ type statements struct {
 	open     string          // the first @limit that are open, @after an id
 	children string          // the first @limit that are nested in @id, @after an id
 	newest   string          // the newest @limit, @before an id
-	share    sqldb.Operation // @batches; keeps them from ending until the commit
+	share    sqldb.Operation // those of @batches that accept members; keeps them from ending until the commit
 	lock     string          // those of @ids that are open and that no other transaction locks; next_event follows
 	progress string          // @id; its Progress follows
 
