@@ -4,45 +4,93 @@ package manual_test
 
 import (
 	"context"
-	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
-	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
 )
 
 type PhotoAdded struct{ Album, Photo int64 }
 type AlbumResized struct{ Album int64 }
 
-func addAlbum(ctx context.Context, st store.Store, tx waybill.Tx, album int64, photos []int64) error {
-	var members []int64
+func addAlbum(ctx context.Context, st *postgres.Store, tx pgx.Tx, album int64, photos ...int64) error {
+	var events []any
 	for _, photo := range photos {
-		id, err := st.Fire(ctx, tx, PhotoAdded{Album: album, Photo: photo})
-		if err != nil {
-			return err
-		}
-		members = append(members, id)
+		events = append(events, PhotoAdded{Album: album, Photo: photo})
 	}
-	_, err := batch.Start(ctx, st, tx, AlbumResized{Album: album}, members, batch.Options{Name: fmt.Sprint("album ", album)})
+	members, err := st.WithTx(tx).FireAll(ctx, events...)
+	if err != nil {
+		return err
+	}
+	_, err = batch.Start(ctx, st, tx, AlbumResized{Album: album}, members, batch.Options{
+		Name:      fmt.Sprint("album ", album),
+		Receivers: batch.Only("photo.resize"),
+	})
 	return err
 }
 
-func declareAlbums(reg *waybill.Registry, resize func(context.Context, PhotoAdded) error, publish func(album, missing int64)) {
+func declareAlbums(reg *waybill.Registry, resize func(context.Context, PhotoAdded) error, publish func(int64, []string)) {
 	waybill.Declare[PhotoAdded](reg, "photo.added")
 	waybill.Declare[AlbumResized](reg, "album.resized")
-	waybill.On(reg, "photo.resize", resize)
+	waybill.On(reg, "photo.resize", resize, waybill.Options{Lane: "photos"})
 	waybill.On(reg, "album.publish", func(ctx context.Context, resized AlbumResized) error {
 		result, _ := batch.ResultFrom(ctx)
-		publish(resized.Album, result.Failed+result.Cancelled)
+		var missing []string
+		for failure, err := range batch.Failures(ctx, store.From(ctx), result.ID) {
+			if err != nil {
+				return err
+			}
+			var added PhotoAdded
+			if err := json.Unmarshal(failure.EventPayload, &added); err != nil {
+				return err
+			}
+			missing = append(missing, fmt.Sprintf("photo %d: %s", added.Photo, failure.Error))
+		}
+		publish(resized.Album, missing)
 		return nil
 	})
+}
+
+func progress(ctx context.Context, st store.Store, id int64) (done, total int64, err error) {
+	found, _, err := ops.Batches(ctx, st, ops.BatchFilter{ID: id})
+	if err != nil {
+		return 0, 0, err
+	}
+	done = found[0].Succeeded + found[0].Failed + found[0].Cancelled
+	return done, done + found[0].Owed, nil
+}
+
+type FolderDue struct{ Files []string }
+type FileDue struct{ Name string }
+type FolderCopied struct{ Files []string }
+
+func openFolder(ctx context.Context, tx pgx.Tx, folder FolderDue) error {
+	var events []any
+	for _, name := range folder.Files {
+		events = append(events, FileDue{Name: name})
+	}
+	st := store.From(ctx)
+	members, err := st.FireAll(ctx, events...)
+	if err != nil {
+		return err
+	}
+	_, err = batch.Start(ctx, st, tx, FolderCopied(folder), members, batch.Options{
+		Nested:    true,
+		Receivers: batch.Only("file.copy"),
+	})
+	return err
 }
 
 type PageDue struct{ After int64 }
@@ -51,7 +99,7 @@ type ReindexDue struct{ Product int64 }
 func declarePages(reg *waybill.Registry, productsAfter func(id int64) []int64) {
 	waybill.Declare[PageDue](reg, "index.page")
 	waybill.Declare[ReindexDue](reg, "index.product")
-	waybill.OnTx(reg, "index.fill", func(ctx context.Context, tx *sql.Tx, page PageDue) error {
+	waybill.OnTx(reg, "index.fill", func(ctx context.Context, tx pgx.Tx, page PageDue) error {
 		products := productsAfter(page.After)
 		if len(products) == 0 {
 			return nil
@@ -65,57 +113,60 @@ func declarePages(reg *waybill.Registry, productsAfter func(id int64) []int64) {
 		if err != nil {
 			return err
 		}
-		return batch.AddToCurrent(ctx, st, waybill.FromSQL(tx), members...)
+		return batch.AddToCurrent(ctx, st, tx, members...)
 	})
 }
 
-func TestAlbumsWithAFailureACancelAndAReplay(t *testing.T) {
+func testAlbum(t *testing.T, pool *pgxpool.Pool) {
+	var missing []string
+	reg := waybill.NewRegistry()
+	reject := func(context.Context, PhotoAdded) error { return waybill.Permanent(errors.New("not an image")) }
+	declareAlbums(reg, reject, func(_ int64, photos []string) { missing = photos })
+	st, tx := waybilltest.Postgres(t, pool, reg)
+
+	if err := addAlbum(t.Context(), st, tx, 1, 7); err != nil {
+		t.Fatal(err)
+	}
+	waybilltest.Deliver(t, st)
+	if len(missing) != 1 || missing[0] != "photo 7: not an image" {
+		t.Errorf("the album was published without %q", missing)
+	}
+}
+
+func TestBatchesPage(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "batches_system_test.go", "batches.md", "# Batches")
-	checkExample(t, "batches_system_test.go", "batches.md", "## Fill a large batch")
-	ctx, byAnn := t.Context(), ops.Action{By: "ann"}
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
+	for _, heading := range []string{"Batches", "Find out", "Show the progress", "Nest batches", "Fill a large", "Test a batch"} {
+		checkExample(t, "batches_system_test.go", "batches.md", "# "+heading)
+	}
+	ctx, pool := t.Context(), stores.Postgres(t).Pool
+	t.Run("album", func(t *testing.T) { testAlbum(t, pool) })
+
+	var steps []string
+	note := func(step any) error { steps = append(steps, fmt.Sprint(step)); return nil }
+	reg := waybill.NewRegistry()
+	declarePages(reg, func(after int64) []int64 { return map[int64][]int64{0: {11, 12}, 12: {13}}[after] })
+	waybill.Declare[FolderDue](reg, "folder.due")
+	waybill.Declare[FileDue](reg, "file.due")
+	waybill.Declare[FolderCopied](reg, "folder.copied")
+	waybill.Declare[batch.Result](reg, "done")
+	waybill.OnTx(reg, "folder.open", openFolder)
+	waybill.On(reg, "file.copy", func(_ context.Context, file FileDue) error { return note(file.Name) })
+	waybill.On(reg, "folder.zip", func(context.Context, FolderCopied) error { return note("zip") })
+	waybill.On(reg, "index.update", func(_ context.Context, due ReindexDue) error { return note(due.Product) })
+	waybill.On(reg, "report", func(context.Context, batch.Result) error { return note("done") })
+	st, tx := waybilltest.Postgres(t, pool, reg)
+	for _, first := range []any{PageDue{}, FolderDue{Files: []string{"a", "b"}}} {
+		member, fireErr := st.Fire(ctx, tx, first)
+		options := batch.Options{WaitForFailed: true, Receivers: batch.Only("index.fill", "index.update", "folder.open")}
+		id, startErr := batch.Start(ctx, st, tx, waybill.Event{Name: "done"}, []int64{member}, options)
+		waybilltest.Deliver(t, st)
+		done, total, err := progress(ctx, st, id)
+		if err := errors.Join(fireErr, startErr, err); err != nil {
 			t.Fatal(err)
 		}
+		steps = append(steps, fmt.Sprintf("%d/%d", done, total))
 	}
-	var resized []int64
-	var published []string
-	reg := waybill.NewRegistry()
-	declareAlbums(reg, func(_ context.Context, added PhotoAdded) error {
-		if added.Photo == 2 {
-			return waybill.Permanent(errors.New("not an image"))
-		}
-		resized = append(resized, added.Photo)
-		return nil
-	}, func(album, missing int64) { published = append(published, fmt.Sprint(album, " lacks ", missing)) })
-	declarePages(reg, func(after int64) []int64 { return map[int64][]int64{0: {11, 12}, 12: {13}}[after] })
-	waybill.On(reg, "index.update", func(_ context.Context, due ReindexDue) error {
-		if len(published) > 1 {
-			t.Errorf("product %d is indexed after the end of its batch", due.Product)
-		}
-		resized = append(resized, due.Product)
-		return nil
-	})
-	st := waybilltest.SQLite(t, reg)
-
-	check(st.Transaction(ctx, "", func(ctx context.Context, handle any, _ store.Store) error {
-		tx := port.TxOf(handle)
-		check(addAlbum(ctx, st, tx, 1, []int64{1, 2, 3}))
-		first, err := st.Fire(ctx, tx, PageDue{})
-		check(err)
-		_, err = batch.Start(ctx, st, tx, AlbumResized{Album: 2}, []int64{first}, batch.Options{WaitForFailed: true})
-		return err
-	}))
-	_, _, err := ops.Cancel(ctx, st, store.Filter{Events: []int64{3}}, byAnn)
-	check(err)
-	waybilltest.Deliver(t, st)
-	_, err = ops.ReplayAll(ctx, st, ops.ReplayRequest{Events: store.EventFilter{IDs: []int64{1}}, Reopen: true}, byAnn)
-	check(err)
-	waybilltest.Deliver(t, st)
-
-	if !slices.Equal(resized, []int64{1, 11, 12, 13, 1}) || !slices.Equal(published, []string{"1 lacks 2", "2 lacks 0"}) {
-		t.Errorf("resized %v, and published %q", resized, published)
+	if got, want := strings.Join(steps, " "), "11 12 13 done 6/6 a b zip done 2/2"; got != want {
+		t.Errorf("the steps were %q, want %q", got, want)
 	}
 }

@@ -23,7 +23,7 @@ import (
 var goBlock = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
 // All blocks of Go code must compile. Blocks without a package clause can use the names and
-// imports of testdata/names.go.
+// imports of testdata/names.go, and the declarations of earlier blocks on their page.
 func TestCode(t *testing.T) {
 	t.Parallel()
 	const names = "testdata/names.go"
@@ -43,6 +43,7 @@ func TestCode(t *testing.T) {
 	packages := importer.ForCompiler(files, "gc", compiled(t, common.Imports))
 
 	for path, page := range pages(t) {
+		var earlier []*ast.File
 		for _, at := range goBlock.FindAllStringSubmatchIndex(page, -1) {
 			code := page[at[2]:at[3]]
 			place := fmt.Sprintf("%s:%d", path, strings.Count(page[:at[2]], "\n")+1)
@@ -60,15 +61,23 @@ func TestCode(t *testing.T) {
 				t.Error(err)
 				continue
 			}
-			config := types.Config{Importer: packages, Error: func(err error) {
-				var found types.Error
-				if errors.As(err, &found) && !found.Soft { // soft: an import or a variable is not used
-					t.Error(err)
-				}
-			}}
-			_, _ = config.Check("docs", files, program, nil) // the errors are reported above
+			problems := typeErrors(packages, files, program)
+			if problems != nil && typeErrors(packages, files, append(program, earlier...)) != nil {
+				t.Error(problems)
+			}
+			earlier = append(earlier, file)
 		}
 	}
+}
+
+func typeErrors(packages types.Importer, files *token.FileSet, program []*ast.File) (all error) {
+	config := types.Config{Importer: packages, Error: func(err error) {
+		if found, ok := errors.AsType[types.Error](err); ok && !found.Soft { // soft: an import or a variable is not used
+			all = errors.Join(all, err)
+		}
+	}}
+	_, _ = config.Check("docs", files, program, nil) // the errors are collected above
+	return all
 }
 
 // compiled returns the compiled packages with their dependencies. GORM and NATS are
