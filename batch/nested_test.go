@@ -114,3 +114,20 @@ func TestMemberThatRunsAgainAfterTheEndStartsABatchOfItsOwn(t *testing.T) {
 		b.after(3*time.Second, "late 0/0/0", "outer 0/0/1")
 	})
 }
+
+// The Ender can have chosen a batch just before a member started a nested one and finished.
+func TestNestedBatchThatStartsAfterTheLookIsAwaited(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		id, ids := b.start(st, album{"outer"}, plain, waybill.Event{Name: "unreceived", Payload: []byte("{}")})
+		run := (&waybill.Delivery{Event: &waybill.Event{ID: ids[0]}}).Context(b.Context(), nil)
+		nest := func() { b.equal("start", startNested(run, st, album{"inner"}, later("x")), nil) }
+		b.equal("look", batches.NewEnder(&interrupted{st, nest}, b.logger).Look(b.Context()), nil)
+		b.equal("state", b.shown(st, id).State, "open")
+
+		b.start(st, album{"plain"}, plain)
+		b.start(st, album{"with receivers"}, batch.Options{Receivers: batch.Only("resize")})
+		const fenced = `batch WHERE concat(options, '') LIKE '%"ordered":["that it runs Waybill 0.9.0 or later"]%'`
+		b.equal("batches that a relay of 0.8.0 leaves alone", b.db.Count(fenced), 3)
+	})
+}

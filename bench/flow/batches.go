@@ -91,7 +91,7 @@ func (p *program) startBatch(ctx context.Context, key string, size int, due time
 			}
 			members = append(members, ids...)
 		}
-		_, err := batch.Start(ctx, p.store, tx, ping{"after " + key}, members)
+		_, err := batch.Start(ctx, p.store, tx, ping{"after " + key}, members, batch.Options{Receivers: batch.Only(receiver)})
 		return err
 	})
 }
