@@ -187,8 +187,8 @@ func TestDeliveriesContinueWhileThePoolIsFull(t *testing.T) {
 				if found := s.problems(); len(found) != 1 || !strings.Contains(found["pool_full"], "(pool_max_conns=12)") {
 					t.Errorf("within a minute, the status says %v", found)
 				}
-				if more := s.logins.Load() - logins; queue == "local" && more != 1 { // River's workers have a pool of their own
-					t.Errorf("%d logins, want one for the spare connection", more)
+				if more := s.logins.Load() - logins; queue == "local" && more != 2 { // River's workers have a pool of their own
+					t.Errorf("%d logins, want one for each spare connection", more)
 				}
 
 				free()
@@ -205,7 +205,7 @@ func TestDeliveriesContinueWhileThePoolIsFull(t *testing.T) {
 	}
 }
 
-// The program's own code can wait for the pool. On the spare connection, it would make all other calls wait too.
+// The program's own code can wait for the pool. That must neither make other calls wait, nor change the order of events.
 func TestCodeOfTheProgramWaitsForThePool(t *testing.T) {
 	t.Parallel()
 	for _, queue := range []string{"local", "river"} {

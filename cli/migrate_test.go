@@ -37,7 +37,7 @@ func TestMigratePrintsSteps(t *testing.T) {
 			}
 		}
 		for args, want := range map[string]string{
-			"--print --from 9": "from 1 to 7", "--print --step 1": "from 2 to 7", "--step 3": "need --print", "--print --status": "exclude",
+			"--print --from 9": "from 1 to 8", "--print --step 1": "from 2 to 8", "--step 3": "need --print", "--print --status": "exclude",
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}
@@ -48,7 +48,7 @@ func TestMigrateStatus(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 6, and are up to date") {
+		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 7, and are up to date") {
 			t.Errorf("after a migration: %s", out)
 		}
 		path := filepath.Join(b.folder, "other.db")

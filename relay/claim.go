@@ -113,10 +113,12 @@ func (r *Relay) failWithEvent(ctx context.Context, row store.Claimed, ack *recor
 	r.events.running.Go(func() {
 		defer r.events.claims.Delete(claim)
 		record.Repeat(ctx, func() bool {
-			// A new claim would begin the count of the tries again.
+			if r.events.sender.Send(ctx, r.store, ack); ack.Done {
+				return true
+			}
+			// Under a new claim, the wait for the event would start again.
 			_, err := r.store.Extend(ctx, row.Message, max(r.lease, time.Minute))
-			r.events.sender.Send(ctx, r.store, ack)
-			return ack.Done || err != nil // in an outage the row waits for its lease
+			return err != nil // in an outage the row waits for its lease
 		})
 		r.failed(row, ack)
 	})
@@ -128,7 +130,7 @@ func (r *Relay) failed(row store.Claimed, ack *record.Write) {
 		r.log.Error("could not mark the deliveries that crash workers as failed",
 			"delivery_id", row.DeliveryID, "error", ack.Err)
 	}
-	if ack.Err != nil || ack.Lost {
+	if ack.Err != nil || ack.Lost || ack.Status == waybill.Cancelled {
 		return
 	}
 	r.log.Error("delivery failed for good", "delivery_id", row.DeliveryID, "receiver", row.Receiver, "error", ack.Error)

@@ -23,7 +23,7 @@ type jointState struct {
 // inTransaction reports whether to claim and enqueue in one transaction.
 func (r *Relay) inTransaction() bool {
 	possible := r.queue.txEnqueuer != nil && !r.joint.otherDatabase
-	// Some programs get a transaction only from their pool. Two separate steps can always use the spare connection.
+	// While the pool is full, a transaction can wait behind a slow targets function. Two separate steps don't.
 	poolFull := !r.port.PoolFullSince().IsZero()
 	return possible && !poolFull && !r.queueDown && !time.Now().Before(r.joint.retryAt)
 }

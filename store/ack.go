@@ -22,6 +22,9 @@ type Ack struct {
 	Answer   string         // what the destination said, as in "200 OK"
 	Error    string         // cleaned with CleanText
 	Withheld time.Duration  // Succeeded: how long the worker has delayed the ack; the run has ended that much earlier
+
+	FailureEvent      string // Failed: the name of the failure event that is fired in the same transaction
+	FailureUnreceived bool   // Failed: its failure event couldn't be fired, or doesn't have a receiver
 }
 
 // Outcome returns what the history calls it.

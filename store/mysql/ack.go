@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -25,7 +26,7 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 	quick.timeout = d.pools.timeout
 	return inStep(ctx, &quick, fmt.Sprintf("acknowledge %d deliveries", len(acks)), func(s *step) ([]store.AckResult, error) {
 		how := skipLocked
-		if d.bound != nil {
+		if d.bound != nil && !relayed.From(ctx).OwnTransaction {
 			// The answer "busy" would undo the run, and an extension of the lease locks the row for a moment.
 			how = awaitLocked
 			if err := s.proveRun(); err != nil {
@@ -43,7 +44,7 @@ func (d *database) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult
 		if err != nil {
 			return nil, err
 		}
-		return results, s.answerMissed(acks, results)
+		return results, s.answerMissed(acks, results, how)
 	})
 }
 
@@ -67,7 +68,7 @@ func (s *step) proveRun() error {
 // recordOutcomes returns an empty result for each ack that has no row in held.
 func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.AckResult, error) {
 	results := make([]store.AckResult, len(acks))
-	var attempts [][]any
+	var attempts, failures [][]any
 	var settled []int64
 	var ended []turns.Ended
 	for i, ack := range acks {
@@ -89,7 +90,12 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.Ack
 		case ran: // a run that does not count is neither an attempt nor a start
 			r.starts--
 		}
-		attempts = append(attempts, r.attempt(ack.Outcome(), store.CleanText(ack.Answer), r.now.Add(-ack.Withheld)))
+		attempt := r.attempt(ack.Outcome(), store.CleanText(ack.Answer), r.now.Add(-ack.Withheld))
+		if ack.Status == waybill.Failed && s.db.Knows("history.failure_event") {
+			failures = append(failures, append(attempt, sqldb.OrNull(ack.FailureEvent), ack.FailureUnreceived))
+		} else {
+			attempts = append(attempts, attempt)
+		}
 		if ack.Status == waybill.Pending {
 			s.retryLater(r, ack)
 		} else {
@@ -97,6 +103,7 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.Ack
 		}
 	}
 	s.insertAll(recordSQL, attempts)
+	s.insertAll(recordFailuresSQL, failures)
 	s.delete(deliveries, settled...)
 	return results, s.requestTurns(ended)
 }
@@ -119,7 +126,7 @@ SELECT delivery_id, claimed_by, claimed_at, true FROM waybill_history FORCE INDE
  WHERE delivery_id IN (@ids) AND claimed_at IN (@times)`
 
 // answerMissed fills in the results of acks that have changed no row.
-func (s *step) answerMissed(acks []store.Ack, results []store.AckResult) error {
+func (s *step) answerMissed(acks []store.Ack, results []store.AckResult, how string) error {
 	var ids []int64
 	var times []time.Time
 	for i, ack := range acks {
@@ -132,7 +139,7 @@ func (s *step) answerMissed(acks []store.Ack, results []store.AckResult) error {
 		inHistory bool
 	}
 	var found []foundClaim
-	if len(ids) > 0 && s.db.bound == nil { // inside a transaction the ack has waited, and an earlier try is no success
+	if len(ids) > 0 && how == skipLocked { // a receiver's ack has waited for its row, and an earlier try is no success
 		read := func(r scan.Row, c *foundClaim) error {
 			return r.Scan(&c.DeliveryID, &c.ClaimedBy, scan.Time(&c.ClaimedAt), &c.inHistory)
 		}
@@ -144,7 +151,7 @@ func (s *step) answerMissed(acks []store.Ack, results []store.AckResult) error {
 		if results[i] != "" {
 			continue
 		}
-		var missed rows.MissedAck
+		missed := rows.MissedAck{InRunTx: s.db.bound != nil}
 		for _, claim := range found {
 			if claim.Equal(ack.Message) {
 				missed.InHistory = missed.InHistory || claim.inHistory

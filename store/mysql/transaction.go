@@ -79,10 +79,6 @@ func (d *database) HasOneWriter() bool { return false }
 
 func (d *database) PoolFullSince() time.Time { return time.Time{} }
 
-func (d *database) RelayTransaction(ctx context.Context, f port.TxFunc) error {
-	return d.Transaction(ctx, "", f)
-}
-
 const begunSavepoint = "waybill_begun"
 
 // Transaction uses READ COMMITTED, except that a receiver gets the level of the program's DSN.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -32,7 +33,15 @@ import (
 //     session changes during the statement counts as busy.
 //   - The time is the clock's, because the transaction of a receiver can be old.
 //   - It leaves out a row that a cancel has interrupted, unless the run has succeeded: see cancel_run.go.
-func settleSQL(lock rowLock, condition string) string {
+func settleSQL(lock rowLock, condition string) string { return settleWithSQL(lock, condition, "", "") }
+
+// settleFailuresSQL is settleSQL that also records what has become of failure events.
+func settleFailuresSQL(lock rowLock, condition string) string {
+	return settleWithSQL(lock, condition, `, failure_event, failure_unreceived`,
+		`, NULLIF((@failure_events::text[])[n], ''), (@unreceived::boolean[])[n]`)
+}
+
+func settleWithSQL(lock rowLock, condition, moreColumns, moreValues string) string {
 	return `
 WITH settled AS (
     DELETE FROM waybill.delivery
@@ -47,13 +56,13 @@ WITH settled AS (
 )
 INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
        attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
-       ended_at, answer, error, unique_key_1, unique_key_2)
+       ended_at, answer, error, unique_key_1, unique_key_2` + moreColumns + `)
 SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
        attempts + CASE WHEN taken_at IS NOT NULL AND (@counts::boolean[])[n] THEN 1 ELSE 0 END,
        starts - CASE WHEN taken_at IS NOT NULL AND NOT (@counts::boolean[])[n] THEN 1 ELSE 0 END,
        max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
        clock_timestamp() - (@withheld::interval[])[n], (@answers::text[])[n], (@errors::text[])[n],
-       unique_key_1, unique_key_2
+       unique_key_1, unique_key_2` + moreValues + `
   FROM settled
 RETURNING delivery_id, receiver, target`
 }
@@ -190,14 +199,20 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 		}
 	}
 	lock, uninterrupted := skipLocked, o.uninterruptedSQL(ctx)
-	if o.inRunTx() {
+	if o.inRunTx() && !relayed.From(ctx).OwnTransaction {
 		lock = awaitLocked
 	}
 	var settled, retried []turns.Ended
 	statements := o.endAbandoned()
 	if len(final) > 0 {
-		text := settleSQL(lock, orSucceededSQL(uninterrupted))
-		statements = append(statements, query(&settled, turns.ScanEnded, text, settleArgs(final)))
+		settle, args := settleSQL, settleArgs(final)
+		if slices.ContainsFunc(final, isFailure) && o.Knows("history.failure_event") {
+			settle = settleFailuresSQL
+			args["failure_events"] = column(final, func(a store.Ack) string { return a.FailureEvent })
+			args["unreceived"] = column(final, func(a store.Ack) bool { return a.FailureUnreceived })
+		}
+		text := settle(lock, orSucceededSQL(uninterrupted))
+		statements = append(statements, query(&settled, turns.ScanEnded, text, args))
 	}
 	if len(retries) > 0 {
 		args := ackArgs(retries)
@@ -209,6 +224,8 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 	}
 	return append(settled, turns.WithPostponements(retried, retries)...), nil
 }
+
+func isFailure(ack store.Ack) bool { return ack.Status == waybill.Failed }
 
 func ackArgs(acks []store.Ack) named.Args {
 	args := claimsOf(column(acks, messageOf))

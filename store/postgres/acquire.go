@@ -23,9 +23,16 @@ func (o *operations) acquire(ctx context.Context) (conn *pgxpool.Conn, on *opera
 	return conn, on, err
 }
 
-// needingPool returns the store for a call that must not get the spare connection, if needed is true. That applies to
-// a transaction that runs code of the program, because that can take long or wait for the pool. All other calls would
-// wait behind it.
+// acquireForTx is acquire for a transaction with several calls.
+func (o *operations) acquireForTx(ctx context.Context) (*pgxpool.Conn, error) {
+	if o.needsPool {
+		return o.pool.Acquire(ctx)
+	}
+	return spare.AcquireForTx(ctx, o.pool)
+}
+
+// needingPool returns the store for a call that must not get a spare connection, if needed is true. That applies to the
+// program's own transactions and to long searches, because Waybill's steps would wait behind them.
 func (o *operations) needingPool(needed bool) *operations {
 	changed := *o
 	changed.needsPool = needed

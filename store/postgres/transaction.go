@@ -14,10 +14,9 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/storage/spare"
+	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // A store works in three ways. Usually each call is its own transaction on the pool: see send. Transaction
@@ -35,11 +34,7 @@ const (
 type txFunc = func(ctx context.Context, tx any, in store.Store) error
 
 func (o *operations) Transaction(ctx context.Context, txType string, f txFunc) error {
-	return o.needingPool(true).transaction(ctx, txType, f)
-}
-
-func (o *operations) RelayTransaction(ctx context.Context, f txFunc) error {
-	return o.needingPool(rows.HasTargetsFunction(o.registry)).transaction(ctx, "", f)
+	return o.needingPool(!relayed.From(ctx).OwnTransaction).transaction(ctx, txType, f)
 }
 
 func (o *operations) transaction(ctx context.Context, txType string, f txFunc) error {
@@ -65,7 +60,7 @@ func (o *operations) transaction(ctx context.Context, txType string, f txFunc) e
 	}
 	finish := context.WithoutCancel(ctx)
 	defer o.within(finish, tx.rollback) // without effect after a commit
-	in := tx.on.in(boundTx{handle: tx.handle, txType: txType, session: tx.session, run: true})
+	in := o.needingPool(false).in(boundTx{handle: tx.handle, txType: txType, session: tx.session, run: true})
 	if forReceiver {
 		began := time.Now()
 		in.tx.state = tx.state
@@ -95,7 +90,6 @@ func (o *operations) inTransaction(ctx context.Context, f func(ctx context.Conte
 
 // openTx is a transaction that the store has begun.
 type openTx struct {
-	on               *operations // see acquire
 	handle           any
 	session          session
 	commit, rollback func(context.Context) error
@@ -107,15 +101,11 @@ func (o *operations) begin(ctx context.Context, txType string, level pgx.TxIsoLe
 		return o.beginSQL(ctx)
 	}
 	// A transaction of the pool would pass its connection on at the receiver's Rollback.
-	conn, on, err := o.acquire(ctx)
+	conn, err := o.acquireForTx(ctx)
 	if err != nil {
 		return tx, err
 	}
-	options := pgx.TxOptions{IsoLevel: level}
-	if on.onSpare {
-		options.BeginQuery = spare.BeginSQL
-	}
-	begun, err := conn.BeginTx(ctx, options)
+	begun, err := conn.BeginTx(ctx, pgx.TxOptions{IsoLevel: level})
 	if err != nil {
 		conn.Release()
 		return tx, err
@@ -127,7 +117,6 @@ func (o *operations) begin(ctx context.Context, txType string, level pgx.TxIsoLe
 		}
 	}
 	return openTx{
-		on:       on,
 		handle:   begun,
 		session:  pgxSession{begun},
 		commit:   finish(begun.Commit),
@@ -169,7 +158,6 @@ func (o *operations) beginSQL(ctx context.Context) (openTx, error) {
 		return openTx{}, err
 	}
 	return openTx{
-		on:       o.needingPool(false),
 		handle:   tx,
 		session:  sqlSession{tx},
 		commit:   finish(tx.Commit),

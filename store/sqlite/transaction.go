@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -32,10 +31,6 @@ func (d *database) Transaction(
 func (d *database) InTransaction() bool { return d.bound != nil }
 
 func (d *database) HasOneWriter() bool { return true }
-
-func (d *database) RelayTransaction(ctx context.Context, f port.TxFunc) error {
-	return d.Transaction(ctx, "", f)
-}
 
 func (d *database) PoolFullSince() time.Time { return time.Time{} }
 

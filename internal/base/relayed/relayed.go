@@ -22,7 +22,16 @@ type Firing struct {
 	Planned bool
 	// Deadline ends the wait for key and targets functions, unless it is zero. See Call.
 	Deadline time.Time
+	// Guard is set for a failure event.
+	Guard Guard
+	// OwnTransaction is set while Waybill begins and uses a transaction for one of its own steps. Such a transaction
+	// doesn't wait for the application's pool, and its acks don't wait for locked rows.
+	OwnTransaction bool
 }
+
+// Guard surrounds the planning of each receiver that has a key or targets function. Instead of calling plan, it can set
+// the receiver aside, which gives that receiver a placeholder.
+type Guard func(ctx context.Context, receiver string, plan func(context.Context) error) (setAside bool, err error)
 
 // OnBehalf reports whether a relay fires the events for a producer whose transaction has ended.
 func (f Firing) OnBehalf() bool { return f.Subscribed != nil || f.Planned }

@@ -95,8 +95,8 @@ const (
 	DeletedAnswer = "deleted"
 )
 
-// Unreceived is in the error of a failed delivery, before the reason. It needs no column, so it also works for a role
-// that may write nothing but outcomes.
+// Unreceived is in the error of a failed delivery, before the reason. Operators can search for it. It only stands for
+// the fact where history.failure_unreceived is null, because release 0.8.0 doesn't know that column.
 const Unreceived = "no receiver got the failure event"
 
 // TaskLabel returns a new dedupe key for the event of an Asynq task, so that the index of those keys finds it.

@@ -3,11 +3,12 @@ package record
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/failure"
@@ -17,21 +18,31 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// A failure with an event has a transaction of its own: first the ack, and then the event. Inside a transaction, an ack
+// Failures with events share a transaction: first their acks, and then their events. Inside a transaction, an ack
 // answers "recorded" only if it has changed the row now. So a repeat after a lost commit fires nothing, even if a prune
 // has deleted the first event. A dedupe key could not guarantee that.
 //
 // An event that cannot be fired must not keep its failure from being recorded. But an outage must not lose the event.
-// So only errors of a working database count, and in the end the ack is sent alone, with the reason in its error.
+// So only the time in which the database works counts, and in the end the ack is sent alone and marked as unreceived.
 
-// eventPatience is how long a failure waits for what can pass, such as a lock or a full pool, while the database works.
-const eventPatience = 15 * time.Minute
+const (
+	// keyPatience is how long an event may fail before it is fired without the keys and targets of its receivers.
+	keyPatience = 3 * time.Second
+	// refusalPatience is how long a failure waits if its event is refused, for example because a grant is missing.
+	refusalPatience = time.Minute
+	// eventPatience is how long it waits for something that passes by itself, such as a lock.
+	eventPatience = 15 * time.Minute
+)
 
 // eventState is the part of a Write that concerns its failure event.
 type eventState struct {
-	faults     int       // tries that the event itself has failed
-	stuckSince time.Time // the first of the other errors in a row
-	abandoned  string    // why the write no longer tries to fire the event
+	stuckSince   time.Time // the first of the errors in a row
+	refusedSince time.Time // the first of those that waiting is unlikely to cure
+	abandoned    string    // why the write no longer tries to fire the event
+}
+
+func hasLasted(since time.Time, length time.Duration) bool {
+	return !since.IsZero() && time.Since(since) >= length
 }
 
 // FiresEvent reports whether the next try of the write needs a Sender. That can change, because an outcome that the
@@ -40,65 +51,116 @@ func (w *Write) FiresEvent() bool {
 	return w.Status == waybill.Failed && w.Receiver != nil && w.Receiver.OnFailure != "" && w.event.abandoned == ""
 }
 
-// Sender sends the failures that fire events. It has one transaction at a time for each event name, because a thousand
-// failures must not take all connections. The zero value is ready to use.
-type Sender struct {
-	sending sync.Map // a channel for each name, which is full during its transaction
+// eventError is an error of the transaction or of an event, as opposed to an error of an ack.
+type eventError struct {
+	error
+	refused bool
 }
 
-// Send is the function Send for one write that can fire an event.
-func (s *Sender) Send(ctx context.Context, st store.Store, w *Write) {
-	if w.FiresEvent() {
-		value, _ := s.sending.LoadOrStore(w.Receiver.OnFailure, make(chan struct{}, 1))
-		sending := value.(chan struct{})
-		select {
-		case sending <- struct{}{}:
-			defer func() { <-sending }()
-		case <-ctx.Done():
-			w.Err = ctx.Err()
-			return
+func (e eventError) Unwrap() error { return e.error }
+
+// sendWithEvents is Send for writes that fire events. Those that have failed before get a transaction of their own, so
+// that they don't fail the new ones as well.
+func sendWithEvents(ctx context.Context, st store.Store, writes []*Write) {
+	databaseWorks := true
+	works := func() bool {
+		databaseWorks = Works(ctx, st)
+		return databaseWorks
+	}
+	failed := func(part []*Write, err error) {
+		cause, ofEvent := errors.AsType[eventError](err)
+		if !ofEvent {
+			fail(part, err)
+		}
+		for _, w := range part {
+			if ofEvent && databaseWorks {
+				w.eventFailed(cause)
+			} else {
+				w.Err, w.event = err, eventState{}
+			}
 		}
 	}
-	Send(ctx, st, []*Write{w})
+	fresh := slices.DeleteFunc(slices.Clone(writes), func(w *Write) bool { return w.Err != nil })
+	repeated := slices.DeleteFunc(slices.Clone(writes), func(w *Write) bool { return w.Err == nil })
+	for _, group := range [][]*Write{fresh, repeated} {
+		Split(group, works, func(part []*Write) error { return ackWithEvents(ctx, st, part) }, failed)
+	}
 }
 
-// ackWithEvent is ack for a write that fires an event. It returns only the errors of the ack.
-func ackWithEvent(ctx context.Context, st store.Store, w *Write) error {
+// ackWithEvents records failures and fires their events, all or none.
+func ackWithEvents(ctx context.Context, st store.Store, writes []*Write) error {
+	var acks []store.Ack
 	var results []store.AckResult
 	var ackErr error
 	var ownFault bool
-	sent := w.Ack
-	err := port.Of(st).RelayTransaction(ctx, func(ctx context.Context, _ any, in store.Store) error {
-		received, err := failure.HasReceiver(ctx, in, w.Receiver.OnFailure)
-		if err != nil {
+	err := failure.Transaction(ctx, st, func(ctx context.Context, tx *failure.Tx) (err error) {
+		if acks, err = acksWithEvents(ctx, tx.Store, writes); err != nil {
 			return err
 		}
-		if !received { // the event is still fired, so that it can be replayed
-			sent.Error = withReason(w.Error, w.Receiver.OnFailure+" has no receiver in this program, and no subscriber")
-		}
-		if results, ackErr = in.Ack(ctx, []store.Ack{sent}); ackErr != nil || results[0] != store.Recorded {
+		if results, ackErr = tx.Store.Ack(ctx, acks); ackErr != nil {
 			return ackErr
 		}
-		err = failure.Fire(ctx, in, w.Receiver, w.Ack)
-		ownFault = err != nil && isOwnFault(ctx, in, err)
+		err = tx.Fire(ctx, recordedFailures(writes, results))
+		ownFault = err != nil && isOwnFault(ctx, tx.Store, err)
 		return err
 	})
-	switch {
-	case ackErr != nil:
-		port.Of(st).Refusals().Note(ready.Ack, ackErr)
-		return ackErr
-	case err != nil:
-		w.eventFailed(err, ownFault || sqldb.KindOf(err).OfRequest(), Works(ctx, st))
-	case results[0] == store.Lost: // an ack outside a transaction can tell whether an earlier try has recorded it
-		return ack(ctx, st, []*Write{w})
-	default:
-		port.Of(st).Refusals().Note(ready.Ack, nil)
-		if results[0] == store.Recorded {
-			w.Ack = sent
+	if err != nil && ackErr == nil {
+		for _, w := range writes {
+			w.event.stuckSince = clock.EarliestSet(w.event.stuckSince, time.Now())
 		}
-		w.acked(results[0])
+		return eventError{err, ownFault || sqldb.KindOf(err).OfRequest()}
 	}
+	port.Of(st).Refusals().Note(ready.Ack, ackErr)
+	if ackErr != nil {
+		return ackErr
+	}
+	var lost []*Write
+	for i, w := range writes {
+		switch results[i] {
+		case store.Lost:
+			lost = append(lost, w)
+			continue
+		case store.Recorded:
+			w.Ack = acks[i]
+		}
+		w.acked(results[i])
+	}
+	// An ack outside a transaction can tell whether an earlier try has recorded these.
+	Split(lost, func() bool { return Works(ctx, st) }, func(part []*Write) error { return ack(ctx, st, part) }, fail)
 	return nil
+}
+
+// acksWithEvents returns the acks as the history shows them once their events are fired.
+func acksWithEvents(ctx context.Context, in store.Store, writes []*Write) (acks []store.Ack, err error) {
+	received := map[string]bool{}
+	for _, w := range writes {
+		ack, event := w.Ack, w.Receiver.OnFailure
+		if _, known := received[event]; !known {
+			if received[event], err = failure.HasReceiver(ctx, in, event); err != nil {
+				return nil, err
+			}
+		}
+		ack.FailureEvent = event
+		if !received[event] { // the event is still fired, so that it can be replayed
+			ack.FailureUnreceived = true
+			ack.Error = withReason(ack.Error, event+" has no receiver in this program, and no subscriber")
+		}
+		acks = append(acks, ack)
+	}
+	return acks, nil
+}
+
+// recordedFailures leaves out the rows that were cancelled, locked or held by another claim.
+func recordedFailures(writes []*Write, results []store.AckResult) (failures []failure.Failed) {
+	for i, w := range writes {
+		if results[i] == store.Recorded {
+			failures = append(failures, failure.Failed{
+				Receiver: w.Receiver, DeliveryID: w.DeliveryID, Error: w.Error,
+				PlanLater: hasLasted(w.event.stuckSince, keyPatience),
+			})
+		}
+	}
+	return failures
 }
 
 // isOwnFault reports whether an error comes from a function of the program. A broken connection has no code either,
@@ -114,26 +176,22 @@ func isOwnFault(ctx context.Context, in store.Store, err error) bool {
 	return err == nil
 }
 
-// eventFailed gives up the event after Tries faults of its own, or after eventPatience.
-func (w *Write) eventFailed(err error, ownFault, databaseWorks bool) {
+// eventFailed gives up the event if it has been failing for too long.
+func (w *Write) eventFailed(err eventError) {
 	w.Err = err
 	e := &w.event
-	switch {
-	case !databaseWorks:
-		e.stuckSince = time.Time{}
-		return
-	case ownFault:
-		e.faults++
-	case e.stuckSince.IsZero():
-		e.stuckSince = time.Now()
+	if err.refused {
+		e.refusedSince = clock.EarliestSet(e.refusedSince, time.Now())
 	}
-	if e.faults == Tries || (!e.stuckSince.IsZero() && time.Since(e.stuckSince) >= eventPatience) {
+	// A write can inherit refusedSince from others, but it always gets a try without the keys of its receivers.
+	refused := err.refused && hasLasted(e.refusedSince, refusalPatience) && hasLasted(e.stuckSince, keyPatience)
+	if refused || hasLasted(e.stuckSince, eventPatience) {
 		e.abandoned = w.Receiver.OnFailure + " was not fired: " + err.Error()
-		w.Error = withReason(w.Error, e.abandoned)
+		w.Error, w.FailureUnreceived = withReason(w.Error, e.abandoned), true
 	}
 }
 
-// withReason adds to the error of a delivery why no receiver got its failure event. The status looks for that text.
+// withReason adds to the error of a delivery why no receiver got its failure event.
 func withReason(text, reason string) string {
 	const room = 1400 // bytes, so that CleanText leaves a part of the reason
 	switch {

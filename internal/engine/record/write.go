@@ -70,9 +70,7 @@ func Send(ctx context.Context, st store.Store, writes []*Write) {
 	for _, alike := range releases {
 		Split(alike, works, func(part []*Write) error { return release(ctx, st, part) }, fail)
 	}
-	for _, w := range withEvents {
-		Split([]*Write{w}, works, func([]*Write) error { return ackWithEvent(ctx, st, w) }, fail)
-	}
+	sendWithEvents(ctx, st, withEvents)
 }
 
 func ack(ctx context.Context, st store.Store, writes []*Write) error {

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,9 +22,8 @@ import (
 )
 
 const (
-	// timeout ends the context of targets functions. It is longer than the usual timeout of a store, so that a slow
-	// database does not look like a slow function.
-	timeout = 30 * time.Second
+	// bytesAtOnce limits the original payloads in memory. The event that passes it is the last one of its statement.
+	bytesAtOnce = 4 << 20
 	// lockWait is short, because other failures wait for the transaction. A later try finds the lock free.
 	lockWait = 250 * time.Millisecond
 )
@@ -41,54 +39,126 @@ func HasReceiver(ctx context.Context, st store.Store, event string) (bool, error
 	return slices.ContainsFunc(all, includes), err
 }
 
-// Fire fires the failure event of a receiver. The store is inside the transaction that has just recorded the ack.
-// That transaction must be rolled back after an error, which is relayed.ErrSlow if a function took too long.
-func Fire(ctx context.Context, in store.Store, receiver *waybill.Receiver, ack store.Ack) (err error) {
+// Failed is a delivery that the transaction has just recorded as failed.
+type Failed struct {
+	Receiver   *waybill.Receiver
+	DeliveryID int64
+	Error      string
+	// PlanLater sets aside all receivers with a key or targets function. It is for an event that keeps failing, because
+	// the cause can be one of their keys, for example if another transaction has locked it.
+	PlanLater bool
+}
+
+// loaded is a Failed with what the store knows about it.
+type loaded struct {
+	Failed
+	delivery *waybill.Delivery // its event only has the ID and the Name
+	original original
+}
+
+// Fire fires the events of failures. After an error, the transaction must be rolled back.
+func (tx *Tx) Fire(ctx context.Context, failures []Failed) (err error) {
 	defer panics.Catch(&err)
-	failed, err := read(ctx, in, ack.DeliveryID)
+	if len(failures) == 0 {
+		return nil
+	}
+	all, err := load(ctx, tx.Store, failures)
 	if err != nil {
 		return err
 	}
-	envelope := waybill.Envelope{
-		Event: waybill.Event{Name: receiver.OnFailure, Payload: encode(describe(receiver, failed, ack.Error))},
-	}
-	if envelope.Keep, envelope.Delete, err = retentionOfCopy(ctx, in, failed.Event, receiver.OnFailure); err != nil {
-		return err
-	}
-	driver := port.Of(in)
-	if driver.HasOneWriter() {
-		ctx = relayed.With(ctx, relayed.Firing{Deadline: time.Now().Add(relayed.WriteLockFor)})
+	var deadline time.Time
+	if driver := port.Of(tx.Store); driver.HasOneWriter() {
+		deadline = time.Now().Add(relayed.WriteLockFor)
 	} else if tables := driver.Tables(); tables != nil {
-		if err := tables.LimitLockWaits(ctx, sqldb.WaitUpTo(lockWait)); err != nil {
-			return err
-		}
+		err = tables.LimitLockWaits(ctx, sqldb.WaitUpTo(lockWait))
 	}
-	// The delivery in the context sets the causation id and the correlation id.
-	ctx = failed.Context(tracing.Continue(ctx, failed.Event), nil)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, relayed.ErrSlow)
-	defer cancel()
-	if _, err = in.FireAll(ctx, envelope); err != nil && errors.Is(context.Cause(ctx), relayed.ErrSlow) {
-		return relayed.ErrSlow
+	for len(all) > 0 && err == nil {
+		n := 0
+		for size := int64(0); n < len(all) && size < bytesAtOnce; n++ {
+			size += all[n].original.size
+		}
+		err = tx.fire(ctx, all[:n], deadline)
+		all = all[n:]
 	}
 	return err
 }
 
-// read returns a delivery that has just failed. It asks the store, because a relay has only the claim, and the
-// worker of an Outbox has no payload.
-func read(ctx context.Context, in store.Store, id int64) (*waybill.Delivery, error) {
-	history, err := in.History(ctx, store.HistoryFilter{Delivery: id, Limit: 1})
-	if err != nil || len(history) == 0 {
-		return nil, cmp.Or(err, fmt.Errorf("delivery %d is missing from the history", id))
+// load asks the store, because a relay has only the claim, and the worker of an Outbox doesn't have the payload.
+func load(ctx context.Context, in store.Store, failures []Failed) ([]loaded, error) {
+	ids := make([]int64, len(failures))
+	for i, failed := range failures {
+		ids[i] = failed.DeliveryID
 	}
-	last := history[0]
-	d := &waybill.Delivery{
-		ID: id, Receiver: last.Receiver, Target: last.Target, Attempt: last.Attempts, Event: &waybill.Event{ID: last.EventID},
+	rows, err := in.Deliveries(ctx, store.Filter{IDs: ids, Status: waybill.Failed, Limit: -1})
+	if err != nil {
+		return nil, err
 	}
-	events, err := in.Events(ctx, store.EventFilter{IDs: []int64{last.EventID}})
-	if len(events) > 0 {
-		d.Event = events[0]
+	originals, err := readOriginals(ctx, in, rows)
+	if err != nil {
+		return nil, err
 	}
-	return d, err
+	var all []loaded
+	for _, failed := range failures {
+		i := slices.IndexFunc(rows, func(row store.Delivery) bool { return row.ID == failed.DeliveryID })
+		if i < 0 {
+			return nil, fmt.Errorf("delivery %d is missing from the history", failed.DeliveryID)
+		}
+		row := rows[i]
+		all = append(all, loaded{Failed: failed, original: originals[row.EventID], delivery: &waybill.Delivery{
+			ID: row.ID, Receiver: row.Receiver, Target: row.Target, Attempt: row.Attempts,
+			Event: &waybill.Event{ID: row.EventID, Name: row.Event},
+		}})
+	}
+	return all, nil
+}
+
+// fire plans each event by itself, because its trace, causation id and correlation id come from its context. Then it
+// writes them together. A wrapped store gets one envelope at a time instead, because the wrapper may change events, for
+// example to encrypt them.
+func (tx *Tx) fire(ctx context.Context, failures []loaded, deadline time.Time) error {
+	ids := make([]int64, len(failures))
+	for i, failed := range failures {
+		ids[i] = failed.delivery.Event.ID
+	}
+	events, err := tx.Store.Events(ctx, store.EventFilter{IDs: ids, Limit: len(ids)})
+	if err != nil {
+		return err
+	}
+	var plans []any
+	for _, failed := range failures {
+		d := *failed.delivery
+		if i := slices.IndexFunc(events, func(e *waybill.Event) bool { return e.ID == d.Event.ID }); i >= 0 {
+			d.Event = events[i]
+		}
+		event := waybill.Event{Name: failed.Receiver.OnFailure, Payload: encode(describe(failed.Receiver, &d, failed.Error))}
+		kept := declaredRetention(ctx, tx.Store.Info().Registry, event.Name).limitedBy(failed.original.retention)
+		envelope := waybill.Envelope{Event: event, Keep: kept.keep, Delete: kept.when}
+
+		ctx := d.Context(tracing.Continue(ctx, d.Event), nil)
+		ctx = relayed.With(ctx, relayed.Firing{Deadline: deadline, Guard: tx.guard(failed.Failed)})
+		if len(failures) == 1 || port.Of(tx.Store).IsWrapped() {
+			_, err = tx.Store.FireAll(ctx, envelope)
+		} else {
+			plans, err = tx.appendPlan(ctx, plans, envelope)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if len(plans) > 0 {
+		_, err = tx.Store.FireAll(ctx, plans...)
+	}
+	return err
+}
+
+func (tx *Tx) appendPlan(ctx context.Context, plans []any, envelope waybill.Envelope) ([]any, error) {
+	ctx, span := tracing.Fire(waybill.WithTx(ctx, port.TxOf(tx.handle)), 1)
+	plan, err := span.Plan(ctx, tx.Store.Info().Registry, envelope)
+	span.End(err)
+	if err != nil {
+		return nil, err
+	}
+	return append(plans, *plan), nil
 }
 
 func describe(receiver *waybill.Receiver, d *waybill.Delivery, text string) waybill.Failure {
@@ -122,20 +192,15 @@ type retention struct {
 	when waybill.Deletion
 }
 
-// retentionOfCopy returns the stricter settings of the original event and the failure event, because the failure event
-// has a copy of the payload.
-func retentionOfCopy(
-	ctx context.Context, in store.Store, original *waybill.Event, name string,
-) (time.Duration, waybill.Deletion, error) {
-	inherited, err := recordedRetention(ctx, in, original)
-	own := declaredRetention(ctx, in.Info().Registry, name)
-	if own.keep == 0 || (inherited.keep > 0 && inherited.keep < own.keep) {
-		own.keep = inherited.keep
+// limitedBy returns the stricter settings of a failure event and its original, because it has a copy of the payload.
+func (r retention) limitedBy(inherited retention) retention {
+	if r.keep == 0 || (inherited.keep > 0 && inherited.keep < r.keep) {
+		r.keep = inherited.keep
 	}
-	if own.when == "" || inherited.when == waybill.WhenSettled {
-		own.when = inherited.when
+	if r.when == "" || inherited.when == waybill.WhenSettled {
+		r.when = inherited.when
 	}
-	return own.keep, own.when, err
+	return r
 }
 
 func declaredRetention(ctx context.Context, registry *waybill.Registry, name string) retention {

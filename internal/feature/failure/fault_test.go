@@ -2,7 +2,6 @@ package failure_test
 
 import (
 	"context"
-	"errors"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -19,51 +18,8 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/stores"
-	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
-
-func TestFailureIsRecordedIfItsEventCannotBeFired(t *testing.T) {
-	t.Parallel()
-	for reason, fault := range map[string]func(context.Context) error{
-		"no bank is known":       func(context.Context) error { return errors.New("no bank is known") },
-		"panic: no bank":         func(context.Context) error { panic("no bank") },
-		"did not return in time": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
-	} {
-		t.Run(reason, func(t *testing.T) {
-			onEachStore(t, func(b *testBundle) {
-				var repaired atomic.Bool
-				waybill.On(b.reg, "parcel.ship", func(context.Context, Parcel) error {
-					return waybill.Permanent(errors.New(strings.Repeat("long ", 500)))
-				}, shipping)
-				b.declareRefund(func(ctx context.Context) error {
-					if repaired.Load() {
-						return nil
-					}
-					return fault(ctx)
-				})
-				b.open()
-				stop := b.serve(b.store)
-				b.fire(Parcel{"7"}, Parcel{"8"})
-				time.Sleep(310 * time.Second)
-				stop() // the status needs no process
-				failed := b.wantShipments(waybill.Failed, 2)
-				b.wantRefunds(0)
-				b.wantProblem(reason)
-
-				_, _, err := ops.Cancel(b.Context(), b.store, store.Filter{IDs: []int64{failed[0].ID}, Status: waybill.Failed}, byAnn)
-				b.must(err)
-				b.wantProblem("1 delivery to parcel.ship")
-				repaired.Store(true)
-				b.retry()
-				b.serve(b.store)
-				time.Sleep(time.Second)
-				b.wantRefunds(1)
-				b.wantProblem("")
-			})
-		})
-	}
-}
 
 func TestFailureIsRecordedWithoutTheGrantToFire(t *testing.T) {
 	t.Parallel()
@@ -78,14 +34,17 @@ func TestFailureIsRecordedWithoutTheGrantToFire(t *testing.T) {
 		b.db.Connect(services.PoolConfig(t, address))
 		b.fire(Parcel{"7"})
 		b.serve(b.db.Open(b.reg))
-		time.Sleep(10 * time.Second)
-		b.wantShipments(waybill.Failed, 1)
+		time.Sleep(50 * time.Second)
+		b.wantShipments(waybill.Failed, 0)
+		b.fire(Parcel{"8"}) // doesn't wait for a minute of its own
+		time.Sleep(25 * time.Second)
+		b.wantShipments(waybill.Failed, 2)
 		b.wantProblem("permission denied")
 
 		b.db.Exec(`GRANT INSERT ON #event TO ` + role)
 		b.retry()
 		time.Sleep(10 * time.Second)
-		b.wantRefunds(1)
+		b.wantRefunds(2)
 		b.wantProblem("")
 	})
 }
@@ -141,13 +100,23 @@ func TestSuccessesDoNotWaitForSlowEvents(t *testing.T) {
 }
 
 // claimed returns the write of a run that has failed for good.
-func (b *testBundle) claimed() *record.Write {
-	b.fire(Parcel{"7"})
-	rows, err := b.store.Claim(b.Context(), store.ClaimRequest{Relay: "r", Receivers: []string{"parcel.ship"}, Limit: 1, Lease: time.Hour})
+func (b *testBundle) claimed() *record.Write { return b.claimedAll(1)[0] }
+
+func (b *testBundle) claimedAll(n int) (writes []*record.Write) {
+	b.fire(slices.Repeat([]any{Parcel{"7"}}, n)...)
+	rows, err := b.store.Claim(b.Context(), store.ClaimRequest{Relay: "r", Receivers: []string{"parcel.ship"}, Limit: n, Lease: time.Hour})
 	b.must(err)
-	taken, err := b.store.Take(b.Context(), "w", []waybill.Message{rows[0].Message})
+	var messages []waybill.Message
+	for _, row := range rows {
+		messages = append(messages, row.Message)
+	}
+	taken, err := b.store.Take(b.Context(), "w", messages)
 	b.must(err)
-	return &record.Write{Receiver: b.reg.Receiver("parcel.ship"), Ack: store.Ack{Message: taken[0].Claim(), Status: waybill.Failed}}
+	for _, d := range taken {
+		failed := store.Ack{Message: d.Claim(), Status: waybill.Failed}
+		writes = append(writes, &record.Write{Receiver: b.reg.Receiver("parcel.ship"), Ack: failed})
+	}
+	return writes
 }
 
 // send tries a write at most that often, a minute apart.
@@ -165,7 +134,7 @@ func (b *testBundle) wantEvents(n int) {
 	}
 }
 
-func TestLockedKeyDelaysTheFailureForALimitedTime(t *testing.T) {
+func TestLockedKeyDelaysOnlyItsReceiver(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, stores.Postgres(t)) // in SQLite, such a transaction also locks the ack
@@ -173,45 +142,15 @@ func TestLockedKeyDelaysTheFailureForALimitedTime(t *testing.T) {
 		byReceiver := waybill.KeyOf(func(f ParcelFailed) string { return f.Receiver })
 		b.declareRefund(nil, waybill.Options{Flow: &waybill.Flow{Key: byReceiver, Ordered: true}})
 		b.open()
-		patient, late := b.claimed(), b.claimed()
+		w := b.claimed()
 		in, tx := b.db.Begin(b.store)
 		_, err := in.FireAll(t.Context(), ParcelFailed{waybill.Failure{Receiver: "parcel.ship"}})
 		b.must(err)
-		b.send(b.store, patient, 2*record.Tries)
-		b.wantShipments(waybill.Failed, 0)
-		b.send(b.store, late, 20)
-		b.wantShipments(waybill.Failed, 1)
-		b.wantProblem("parcel.failed was not fired")
-		b.must(tx.Rollback())
-		b.send(b.store, patient, 1)
+		b.send(b.store, w, 2)
 		b.wantEvents(1)
-	})
-}
-
-func TestFailureWaitsForAFullPoolAlone(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, stores.Postgres(t, stores.Options{Conns: 2}))
-		b.declareShip()
-		b.declareRefund(func(context.Context) error { return nil }) // a targets function needs the pool
-		b.open()
-		b.fire(Parcel{"7"}, Parcel{"good"})
-		first, err := b.db.Pool.Acquire(t.Context())
-		b.must(err)
-		defer first.Release()
-		second, err := b.db.Pool.Acquire(t.Context())
-		b.must(err)
-		defer second.Release()
+		b.must(tx.Rollback())
 		b.serve(b.store)
-		time.Sleep(90 * time.Second)
-		var settled string
-		b.must(first.QueryRow(t.Context(), "SELECT string_agg(outcome, ' ') FROM waybill.history").Scan(&settled))
-		if settled != "succeeded" {
-			t.Errorf("got the outcomes %q while the pool is full, want only the success", settled)
-		}
-		first.Release()
-		second.Release()
-		time.Sleep(15 * time.Second)
+		time.Sleep(10 * time.Second)
 		b.wantRefunds(1)
 	})
 }
@@ -281,6 +220,21 @@ func TestOutageDoesNotLoseTheEvent(t *testing.T) {
 		b.send(b.store, w, 1)
 		b.wantEvents(1)
 		b.wantProblem("")
+	})
+}
+
+func TestFailureWaitsForItsEventForALimitedTime(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.declareShip()
+		b.declareRefund(nil)
+		b.open()
+		w := b.claimed()
+		w.Error = strings.Repeat("long ", 500)
+		b.send(b.failingAt("fire"), w, 15)
+		b.wantShipments(waybill.Failed, 0)
+		b.send(b.failingAt("fire"), w, 2)
+		b.wantShipments(waybill.Failed, 1)
+		b.wantProblem("parcel.failed was not fired")
 	})
 }
 

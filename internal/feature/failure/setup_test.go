@@ -151,9 +151,14 @@ func (b *testBundle) wantShipments(status waybill.Status, n int) []store.Deliver
 // wantProblem checks the reason in the problem failure_unreceived. Without a reason, that problem must be absent.
 func (b *testBundle) wantProblem(reason string) {
 	b.Helper()
+	b.wantProblemOf("failure_unreceived", reason)
+}
+
+func (b *testBundle) wantProblemOf(kind, reason string) {
+	b.Helper()
 	report, err := ops.Status(b.Context(), b.store, nil)
 	b.must(err)
-	i := slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == "failure_unreceived" })
+	i := slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return string(p.Kind) == kind })
 	if (i < 0) != (reason == "") || (i >= 0 && !strings.Contains(report.Problems[i].Text, reason)) {
 		b.Fatalf("got the problems %+v, want the reason %q", report.Problems, reason)
 	}

@@ -16,36 +16,56 @@ import (
 
 // statements are the texts for one database.
 type statements struct {
-	retention  string // returns the Keep of an event in seconds, and its headers
-	unreceived string // returns the fields of Unreceived, without the error
+	originals string // returns the id of each event, its Keep in seconds, its headers and the size of its payload
+	// unreceived returns the fields of Unreceived, without the error.
+	unreceived func(columns) string
 }
 
 var feature = sqldb.Feature[statements]{Name: "failure events"}
 
-// recordedRetention reads what Fire has stored with an event, because an Envelope or another program can have set it.
-// A store that a program has written itself has only the declarations.
-func recordedRetention(ctx context.Context, st store.Store, event *waybill.Event) (retention, error) {
-	db := port.Of(st).Tables()
+// columns are the expressions for history.failure_event and history.failure_unreceived. Both are null in older tables,
+// as they are in the rows that release 0.8.0 writes.
+type columns struct{ event, unreceived string }
+
+func columnsOf(ctx context.Context, db sqldb.Tables) (columns, error) {
+	if exists, err := db.Has(ctx, "history.failure_event"); !exists {
+		return columns{"NULL", "NULL"}, err
+	}
+	return columns{"failure_event", "failure_unreceived"}, nil
+}
+
+// original describes the event of a failed delivery.
+type original struct {
+	retention
+	size int64 // of the payload, in bytes
+}
+
+// readOriginals returns what Fire has stored with the events of deliveries, by their ids. An Envelope or another program
+// can have set the retention. For a store that a program has written itself, only the declarations are known.
+func readOriginals(ctx context.Context, st store.Store, deliveries []store.Delivery) (map[int64]original, error) {
+	db, found := port.Of(st).Tables(), map[int64]original{}
 	texts := feature.SQL(db)
 	if texts == nil {
-		return declaredRetention(ctx, st.Info().Registry, event.Name), nil
-	}
-	read := func(r scan.Row, found *retention) error {
-		var seconds int64
-		var text string
-		if err := r.Scan(&seconds, &text); err != nil {
-			return err
+		for _, d := range deliveries {
+			found[d.EventID] = original{declaredRetention(ctx, st.Info().Registry, d.Event), bytesAtOnce}
 		}
+		return found, nil
+	}
+	ids := make([]int64, len(deliveries))
+	for i, d := range deliveries {
+		ids[i] = d.EventID
+	}
+	read := func(r scan.Row, id *int64) error {
+		var seconds, size int64
+		var text string
+		err := r.Scan(id, &seconds, &text, &size)
 		var headers map[string]waybill.Deletion
 		_ = json.Unmarshal([]byte(text), &headers) // a prune also ignores damaged headers
-		*found = retention{time.Duration(seconds) * time.Second, headers[stored.DeleteHeader]}
-		return nil
+		found[*id] = original{retention{time.Duration(seconds) * time.Second, headers[stored.DeleteHeader]}, size}
+		return err
 	}
-	found, err := sqldb.Find(ctx, db, "read the retention of an event", read, texts.retention, named.Args{"id": event.ID})
-	if len(found) == 0 {
-		return retention{}, err
-	}
-	return found[0], nil
+	_, err := sqldb.Find(ctx, db, "read the retention of events", read, texts.originals, named.Args{"ids": ids})
+	return found, err
 }
 
 // Unreceived counts the failed deliveries of one receiver with a failure event that no receiver got. A retry or a
@@ -65,11 +85,15 @@ func FindUnreceived(ctx context.Context, st store.Store) ([]Unreceived, error) {
 	if texts == nil {
 		return nil, nil
 	}
+	columns, err := columnsOf(ctx, db)
+	if err != nil {
+		return nil, err
+	}
 	read := func(r scan.Row, u *Unreceived) error {
 		return r.Scan(&u.Receiver, &u.Deliveries, scan.Time(&u.Since), &u.Newest)
 	}
 	all, err := sqldb.Find(ctx, db.Searching(), "look for failure events that no receiver got", read,
-		texts.unreceived, named.Args{"phrase": stored.Unreceived})
+		texts.unreceived(columns), named.Args{"phrase": stored.Unreceived})
 	for i, u := range all {
 		// The error comes from the store, because the dashboard hides what it quotes of a payload.
 		found, err := st.Deliveries(ctx, store.Filter{IDs: []int64{u.Newest}})

@@ -109,6 +109,9 @@ func pauseForWriters(now time.Time) time.Duration {
 	return left
 }
 
+// errPoolFull doesn't count against a row, so the row keeps its place.
+var errPoolFull = errors.New("a targets function has timed out while all connections of the pool are in use")
+
 // fireBatch is one transaction.
 func (s *source) fireBatch(ctx context.Context, deferred *deferredRows) (*batch, error) {
 	b := &batch{deferred: deferred, failed: map[int64]string{}}
@@ -130,9 +133,16 @@ func (s *source) fireBatch(ctx context.Context, deferred *deferredRows) (*batch,
 		if errors.Is(b.cause, relayed.ErrSlow) {
 			return b.cause
 		}
+		if errors.Is(b.cause, context.DeadlineExceeded) && !port.Of(s.store).PoolFullSince().IsZero() {
+			return errPoolFull
+		}
 		unmatched = s.recordUnmatched(ctx, b)
 		return b.table.settle(ctx, b.done, b.failed)
 	})
+	if errors.Is(err, errPoolFull) {
+		s.size = 1
+		return nil, err
+	}
 	if err != nil {
 		s.recordBreak(b, err)
 		if !errors.Is(err, relayed.ErrSlow) {

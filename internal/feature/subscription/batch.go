@@ -50,6 +50,7 @@ type Batch struct {
 	replay        *replay.Replay
 	db            sqldb.Tables  // outside of the batch's transaction
 	timeout       time.Duration // of the store's calls
+	poolFullSince func() time.Time
 	rules         flow.Rules
 	limit         int
 	subscriptions []Row // the active ones of the receiver's names
@@ -93,6 +94,8 @@ func (b *Batch) Read(ctx context.Context, tables Reader, timeout time.Duration) 
 			rows, failure = b.plan(ctx, tables, p, event)
 		}
 		switch {
+		case errors.Is(failure.err, context.DeadlineExceeded) && !b.poolFullSince().IsZero():
+			return false, ErrBusy // the targets function may have waited for the pool, so the placeholder keeps its place
 		case failure.err != nil:
 			b.failed = append(b.failed, failure)
 			blocked = blocked || (b.rules.Ordered && !p.late)
@@ -191,6 +194,9 @@ func (b *Batch) plan(
 // call calls the receiver's key or targets function.
 func (b *Batch) call(ctx context.Context, tables Reader, event *waybill.Event) (_ *waybill.Plan, err error) {
 	defer panics.Catch(&err)
+	if b.replay.HasTargets() {
+		ctx = withFailedDelivery(ctx, event)
+	}
 	deadline := time.Now().Add(b.timeout / 2)
 	// A targets function could continue to use its transaction after such a rollback.
 	if b.db.Dialect().CancelRollsBack || !b.replay.HasTargets() {

@@ -51,6 +51,7 @@ func (s *Subscribers) Placeholders(
 	if !subscribable(plan) {
 		return nil, plan
 	}
+	placeholders, plan = takeSetAside(reg, plan)
 	for _, row := range s.active {
 		if !row.includes(plan.Event.Name) {
 			continue

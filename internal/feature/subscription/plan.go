@@ -76,9 +76,11 @@ type Delivery struct {
 func (d Delivery) OwnsKeys() bool { return d.placeholder.hasKey() }
 
 // Plans reports whether the relay of a receiver plans its placeholders. It does so for an ordered receiver even without
-// Subscribe, because another release can have that option.
+// Subscribe, because another release can have that option. And a failure event can set aside any receiver that has a
+// key or targets function.
 func Plans(receiver *waybill.Receiver) bool {
-	return receiver.Subscribe || (flow.Declared(receiver).Ordered && !stored.OfOutbox(receiver.Key))
+	canHaveSome := receiver.Targets != nil || flow.Declared(receiver).Ordered
+	return receiver.Subscribe || (canHaveSome && !stored.OfOutbox(receiver.Key))
 }
 
 // Planned is the result of Table.Plan.
@@ -102,7 +104,7 @@ func (t Table) Plan(ctx context.Context, receiver string) (Planned, error) {
 		return Planned{}, err
 	}
 	for limit := placeholdersAtOnce; ; {
-		b := &Batch{replay: r, db: db, rules: flow.Declared(r.Receiver), limit: limit}
+		b := &Batch{replay: r, db: db, poolFullSince: t.port.PoolFullSince, rules: flow.Declared(r.Receiver), limit: limit}
 		err := db.PlanBatch(ctx, r, b)
 		switch {
 		case err == nil:

@@ -44,7 +44,7 @@ SELECT n, since, COALESCE((SELECT last_error FROM waybill_delivery WHERE id = bl
        AND (SELECT 1 FROM waybill_delivery AS own FORCE INDEX (by_event)
              WHERE own.event_id = p.event_id AND own.receiver = @receiver AND own.target = p.target LIMIT 1) IS NULL`).Change(
 		mysqlUpdate + `receiver = @receiver, available_at = GREATEST(due_at, @now)` + mysqlLocked),
-	deletePlaceholders: mysqlSelection(`receiver = @placeholder_receiver AND target = ''`, ``).Change(
+	deletePlaceholders: mysqlSelection(`receiver = @placeholder_receiver AND target = '' AND attempts <= @attempts`, ``).Change(
 		`DELETE waybill_delivery FROM waybill_delivery FORCE INDEX (PRIMARY)` + mysqlLocked),
 	resetFailedPlaceholders: mysqlSelection(
 		`receiver IN (@receivers) AND attempts > 0 AND available_at < `+stored.MicrosOwnKey, ``).Change(

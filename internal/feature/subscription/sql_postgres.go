@@ -39,6 +39,7 @@ UPDATE waybill.delivery AS n SET receiver = @receiver::text, available_at = GREA
                     WHERE event_id = n.event_id AND receiver = @receiver::text AND target_digest = n.target_digest)`),
 	deletePlaceholders: sqldb.Plain(`
 DELETE FROM waybill.delivery WHERE receiver = @placeholder_receiver::text AND status = 'pending' AND target = ''
+   AND attempts <= @attempts::integer
 RETURNING true`),
 	resetFailedPlaceholders: sqldb.Plain(`
 UPDATE waybill.delivery SET available_at = ` + stored.PostgresOwnKey + `

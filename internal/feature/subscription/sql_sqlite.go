@@ -34,7 +34,8 @@ SELECT n, since, COALESCE((SELECT last_error FROM waybill_delivery WHERE id = bl
 UPDATE OR IGNORE ` + sqliteDueIndex + ` SET receiver = @receiver, available_at = max(due_at, @now)
  WHERE receiver = @placeholder_receiver AND status = 'pending' AND target <> ''`),
 	deletePlaceholders: sqldb.Plain(`
-DELETE FROM ` + sqliteDueIndex + ` WHERE receiver = @placeholder_receiver AND status = 'pending' AND target = '' RETURNING true`),
+DELETE FROM ` + sqliteDueIndex + ` WHERE receiver = @placeholder_receiver AND status = 'pending' AND target = ''
+   AND attempts <= @attempts RETURNING true`),
 	resetFailedPlaceholders: sqldb.Plain(`
 UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.MicrosOwnKey + `
  WHERE receiver IN (SELECT value FROM json_each(@receivers)) AND status = 'pending'

@@ -226,7 +226,7 @@ func (t Table) End(ctx context.Context, receiver string) (found bool, dropped in
 	}
 	var ended int64
 	end := sqldb.Exec(feature.SQL(t.db).end, named.Args{"receiver": receiver, "revision": newRevision()})
-	statements := append([]sqldb.Statement{counting(&ended, end)}, t.endPlaceholders(receiver, &dropped)...)
+	statements := append([]sqldb.Statement{counting(&ended, end)}, t.endPlaceholders(receiver, placeholderAttempts, &dropped)...)
 	if err := t.db.Searching().Write(ctx, statements...); err != nil {
 		return false, 0, fmt.Errorf("end the subscription of receiver %s: %w", receiver, err)
 	}
@@ -243,7 +243,8 @@ func (t Table) AfterEnd(ctx context.Context) error {
 	return t.DeleteEndedPlaceholders(ctx)
 }
 
-// DeleteEndedPlaceholders does what End does, for transactions that were open when their subscription ended.
+// DeleteEndedPlaceholders does what End does, for transactions that were open when their subscription ended. It keeps
+// the placeholders that a relay is trying to plan, because a failure event can set aside a former subscriber too.
 func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
 	if !t.isKnownToExist() {
 		return nil
@@ -253,7 +254,7 @@ func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
 	var statements []sqldb.Statement
 	for _, s := range all {
 		if s.ended {
-			statements = append(statements, t.endPlaceholders(s.receiver, new(int64))...)
+			statements = append(statements, t.endPlaceholders(s.receiver, 0, new(int64))...)
 		}
 	}
 	if len(statements) == 0 { // the role may lack the right to delete
@@ -266,12 +267,12 @@ func (t Table) DeleteEndedPlaceholders(ctx context.Context) error {
 }
 
 // endPlaceholders keeps those with a key, because their program declares the receiver and needs no subscription.
-func (t Table) endPlaceholders(receiver string, dropped *int64) []sqldb.Statement {
+func (t Table) endPlaceholders(receiver string, upToAttempts int, dropped *int64) []sqldb.Statement {
 	placeholders := named.Args{"placeholder_receiver": stored.PlaceholderReceiver(receiver)}
 	sql := feature.SQL(t.db)
 	return []sqldb.Statement{
 		sql.releasePlaceholders(placeholders, named.Args{"receiver": receiver}),
-		counting(dropped, sql.deletePlaceholders(placeholders)),
+		counting(dropped, sql.deletePlaceholders(placeholders, named.Args{"attempts": upToAttempts})),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/taskrows"
@@ -112,13 +113,10 @@ func (p Port) Heartbeats(ctx context.Context, processes []store.Process) (err er
 	return err
 }
 
-// RelayTransaction is Driver.RelayTransaction. A wrapped store gets an ordinary transaction, because the wrapper can
-// change the events that are fired in it.
+// RelayTransaction is store.Store.Transaction for one of Waybill's own steps, such as firing a schedule or ending a batch.
+// It also begins while the application holds all connections of the pool.
 func (p Port) RelayTransaction(ctx context.Context, f TxFunc) error {
-	if p.wrapped {
-		return p.given.Transaction(ctx, "", f)
-	}
-	return p.Driver.RelayTransaction(ctx, f)
+	return p.given.Transaction(relayed.With(ctx, relayed.Firing{OwnTransaction: true}), "", f)
 }
 
 // ReadQueued is taskrows.ReadQueued. It returns no tasks of a wrapped store, because the wrapper can change events.
@@ -146,10 +144,6 @@ func (foreign) TablesIn(ctx context.Context, _ waybill.Tx) (context.Context, sql
 func (foreign) InTransaction() bool { return false }
 
 func (foreign) HasOneWriter() bool { return false }
-
-func (f foreign) RelayTransaction(ctx context.Context, run TxFunc) error {
-	return f.store.Transaction(ctx, "", run)
-}
 
 func (foreign) PoolFullSince() time.Time { return time.Time{} }
 

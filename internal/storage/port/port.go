@@ -33,10 +33,6 @@ type Driver interface {
 	InTransaction() bool
 	// HasOneWriter reports whether a transaction of the store blocks all other writers of the database.
 	HasOneWriter() bool
-	// RelayTransaction is store.Store.Transaction for a function of Waybill that only claims or fires. Unlike a
-	// transaction of the program, it can use the spare connection, unless firing can call a targets function.
-	// Callers use Port.RelayTransaction.
-	RelayTransaction(ctx context.Context, f TxFunc) error
 	// PoolFullSince returns since when each call has waited for a full pool, by the clock of this process. It is zero if
 	// the last call did not wait. See package spare.
 	PoolFullSince() time.Time

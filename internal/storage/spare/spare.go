@@ -4,7 +4,10 @@
 // pool also waits for one spare connection outside of it, and takes the first that is free. Heartbeats and checks take
 // the same way as the work, because they would otherwise succeed while the work stands still.
 //
-// All stores and queues on a pool share its spare connection. It is a pool of size one with the configuration of the
+// Waybill's own transactions, such as the one that fires a schedule, have a second spare connection. They can wait for a
+// lock or call a targets function, and the extensions of leases must not wait behind that.
+//
+// All stores and queues on a pool share its spare connections. Each is a pool of size one with the configuration of the
 // application's pool, so it has the same hooks.
 package spare
 
@@ -54,14 +57,30 @@ type spare struct {
 	fullSince time.Time // zero if the last call did not wait
 }
 
+// key names one of the two spare connections of an application's pool.
+type key struct {
+	pool  *pgxpool.Pool
+	forTx bool
+}
+
 var (
-	mu     sync.Mutex                   // guards spares, and the last three fields of its values
-	spares = map[*pgxpool.Pool]*spare{} // by the application's pool
+	mu     sync.Mutex // guards spares, and the last three fields of its values
+	spares = map[key]*spare{}
 )
 
 // Acquire returns a connection of the pool, or else the spare one. It returns only the errors of the pool.
 func Acquire(ctx context.Context, pool *pgxpool.Pool) (conn *pgxpool.Conn, isSpare bool, err error) {
-	wait := firstWait
+	return acquire(ctx, key{pool: pool})
+}
+
+// AcquireForTx is Acquire with the spare connection for transactions, which needs no limits.
+func AcquireForTx(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+	conn, _, err := acquire(ctx, key{pool: pool, forTx: true})
+	return conn, err
+}
+
+func acquire(ctx context.Context, k key) (conn *pgxpool.Conn, isSpare bool, err error) {
+	pool, wait := k.pool, firstWait
 	if !FullSince(pool).IsZero() && IsFull(pool) {
 		wait = nextWait
 	}
@@ -74,7 +93,7 @@ func Acquire(ctx context.Context, pool *pgxpool.Pool) (conn *pgxpool.Conn, isSpa
 		if wasFull = awaitFull(ctx, pool, wait); !wasFull {
 			return
 		}
-		if spareConn = acquireSpare(ctx, pool); spareConn != nil {
+		if spareConn = acquireSpare(ctx, k); spareConn != nil {
 			endRace()
 		}
 	})
@@ -113,8 +132,8 @@ func IsFull(pool *pgxpool.Pool) bool {
 }
 
 // acquireSpare tries until ctx ends, and then returns nil.
-func acquireSpare(ctx context.Context, pool *pgxpool.Pool) *pgxpool.Conn {
-	s, err := join(pool)
+func acquireSpare(ctx context.Context, k key) *pgxpool.Conn {
+	s, err := join(k)
 	if err != nil {
 		return nil
 	}
@@ -136,19 +155,19 @@ func acquireSpare(ctx context.Context, pool *pgxpool.Pool) *pgxpool.Conn {
 }
 
 // join returns the spare of a pool, which stays open until leave is called.
-func join(pool *pgxpool.Pool) (*spare, error) {
+func join(k key) (*spare, error) {
 	mu.Lock()
 	defer mu.Unlock()
-	if spares[pool] == nil {
-		single, err := Single(pool)
+	if spares[k] == nil {
+		single, err := Single(k.pool)
 		if err != nil {
 			return nil, err
 		}
-		spares[pool] = &spare{pool: single, asking: make(chan struct{}, 1)}
-		go spares[pool].closeAfterUse(pool)
+		spares[k] = &spare{pool: single, asking: make(chan struct{}, 1)}
+		go spares[k].closeAfterUse(k)
 	}
-	spares[pool].waiting++
-	return spares[pool], nil
+	spares[k].waiting++
+	return spares[k], nil
 }
 
 func (s *spare) leave() {
@@ -160,21 +179,21 @@ func (s *spare) leave() {
 
 // closeAfterUse closes the spare connection when no call needs it any more. It polls, because the application's pool
 // does not report its Close.
-func (s *spare) closeAfterUse(pool *pgxpool.Pool) {
-	for !s.removeIfUnused(pool) {
+func (s *spare) closeAfterUse(k key) {
+	for !s.removeIfUnused(k) {
 		time.Sleep(closeCheck)
 	}
 	s.pool.Close()
 }
 
-func (s *spare) removeIfUnused(pool *pgxpool.Pool) bool {
+func (s *spare) removeIfUnused(k key) bool {
 	mu.Lock()
 	defer mu.Unlock()
-	poolClosed := pool.Stat().TotalConns() == 0
+	poolClosed := k.pool.Stat().TotalConns() == 0
 	if s.waiting > 0 || (!poolClosed && time.Since(s.neededAt) < keepOpen) {
 		return false
 	}
-	delete(spares, pool)
+	delete(spares, k)
 	return true
 }
 
@@ -197,7 +216,7 @@ func Single(pool *pgxpool.Pool) (*pgxpool.Pool, error) {
 func recordWait(pool *pgxpool.Pool, waited bool) {
 	mu.Lock()
 	defer mu.Unlock()
-	switch s := spares[pool]; {
+	switch s := spares[key{pool: pool}]; {
 	case s == nil:
 	case !waited:
 		s.fullSince = time.Time{}
@@ -210,18 +229,20 @@ func recordWait(pool *pgxpool.Pool, waited bool) {
 func FullSince(pool *pgxpool.Pool) time.Time {
 	mu.Lock()
 	defer mu.Unlock()
-	if s := spares[pool]; s != nil {
+	if s := spares[key{pool: pool}]; s != nil {
 		return s.fullSince
 	}
 	return time.Time{}
 }
 
-// Reset is pool.Reset for a pool and its spare connection.
+// Reset is pool.Reset for a pool and its spare connections.
 func Reset(pool *pgxpool.Pool) {
 	pool.Reset()
 	mu.Lock()
 	defer mu.Unlock()
-	if s := spares[pool]; s != nil {
-		s.pool.Reset()
+	for k, s := range spares {
+		if k.pool == pool {
+			s.pool.Reset()
+		}
 	}
 }

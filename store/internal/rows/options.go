@@ -66,15 +66,6 @@ func HasTxReceiver(reg *waybill.Registry) bool {
 	return slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool { return r.RunTx != nil })
 }
 
-// HasTargetsFunction reports whether firing an event can call a targets function of the program. The key of a flow and
-// the task type of an Outbox are targets too, but they come from the event alone.
-func HasTargetsFunction(reg *waybill.Registry) bool {
-	return slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool {
-		isKey := r.Flow != nil && r.Flow.Key != nil
-		return r.Targets != nil && !isKey && !stored.OfOutbox(r.Key)
-	})
-}
-
 // ReceiverLane returns the lane of a receiver or of its placeholders. It is empty if only other programs declare the
 // receiver, and a notification with that name reaches all lanes.
 func ReceiverLane(reg *waybill.Registry, receiver string) string {
