@@ -84,9 +84,11 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 		format int
 		steps  [2]string // at the beginning and at the end of a transaction
 	}{
-		"steps 3 and 6":     {2, [2]string{"fire"}},
+		"steps 3, 6 and 8":  {2, [2]string{"fire"}},
 		"fire, then insert": {5, [2]string{"fire", "insert"}},
 		"insert, then fire": {5, [2]string{"insert", "fire"}},
+		"fire, then batch":  {7, [2]string{"fire", "batch"}},
+		"batch, then fire":  {7, [2]string{"batch", "fire"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -96,6 +98,8 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 				switch step {
 				case "fire":
 					_, err = b.store.Fire(t.Context(), tx, orderPlaced{1})
+				case "batch":
+					_, err = tx.Exec(t.Context(), `INSERT INTO waybill.batch DEFAULT VALUES`)
 				case "insert":
 					_, err = tx.Exec(t.Context(), `INSERT INTO waybill.incoming (name, payload) VALUES ('order.placed', '{}')`)
 				}

@@ -29,9 +29,14 @@ func TestAdditionsOfReleasedSteps(t *testing.T) {
 		5: "incoming missed subscription watch",
 		6: "delivery.cancelled_at event.not_before incoming.due_at",
 		7: "batch batch_member pruned_task",
+		8: "batch.parent_id batch.receivers batch_member.receivers delivery.may_finish " +
+			"history.failure_event history.failure_unreceived",
 	}
-	if diff := cmp.Diff(postgres, byFormat(postgresAdditions(), 7)); diff != "" {
+	if diff := cmp.Diff(postgres, byFormat(postgresAdditions(), 8)); diff != "" {
 		t.Errorf("PostgreSQL: %s", diff)
+	}
+	if diff := cmp.Diff(map[int]string{3: postgres[8]}, byFormat(mysqlAdditions(), 3)); diff != "" {
+		t.Errorf("MySQL: %s", diff)
 	}
 	sqlite := map[int]string{
 		3: "flow flow_key flow_key_turn flow_note flow_note_order schedule",

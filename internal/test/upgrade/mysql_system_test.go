@@ -27,7 +27,7 @@ func TestFirstFormatOfMySQL(t *testing.T) {
 	t.Parallel()
 	runOn(t, "mysql", func(b *testBundle) {
 		want := b.load(2).allRows()
-		b.equal("migrate changed something", b.migrate(), false)
+		b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
 		b.equal("rows", b.allRows(), want)
 		b.expectNewDefinitions()
 		b.expectAllOfMySQL()
@@ -125,7 +125,8 @@ func (b *testBundle) checksums() (sums []string) {
 func TestDumpOfMySQL(t *testing.T) {
 	t.Parallel()
 	runOn(t, "mysql", func(original *testBundle) {
-		original.load(2).exec(insertEntrySQL("new.incoming", "é😀", 1))
+		original.load(2).migrate()
+		original.exec(insertEntrySQL("new.incoming", "é😀", 1))
 		open, err := original.db.Begin() // neither blocks the dump, nor is in it
 		original.must(err)
 		defer open.Rollback()

@@ -61,12 +61,12 @@ func TestRollingUpgrade(t *testing.T) {
 	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
 }
 
-// Programs of release 0.7.0 are replaced one by one. The tables are migrated under load, and a rollback follows that.
+// Programs of release 0.8.0 are replaced one by one. The tables are migrated under load, and a rollback follows that.
 func TestRollingUpgradeOnEachQueue(t *testing.T) {
-	released, current := setup(t, "postgres").buildBoth("shop", "10dd0da8")
+	released, current := setup(t, "postgres").buildBoth("shop", "432d472f")
 	for _, queue := range []string{"asynq", "river", "local", "rabbitmq"} {
 		t.Run(queue, func(t *testing.T) {
-			b := setup(t, "postgres").load("6-a690c3e7") // 0.7.0 has the same format
+			b := setup(t, "postgres").load(release080)
 			backend, awaitMessages := queue, func() {}
 			if queue == "rabbitmq" {
 				backend = services.RabbitMQ(t)

@@ -73,7 +73,7 @@ func setup(t *testing.T, kind string) *testBundle {
 	return b
 }
 
-// olderStores have existed since the first release. MySQL came after 0.7.0, and has only format 2.
+// olderStores have existed since the first release. MySQL came after 0.7.0, and began with format 2.
 var olderStores = []string{"postgres", "sqlite"}
 
 // onEachStore runs MySQL on the wall clock, because the connections of package wire cannot follow the simulated clock.
@@ -194,13 +194,15 @@ var oldColumns = map[string]string{
 	"event": eventColumns + ", uid, suppressed, keep_seconds",
 	"delivery": "id, " + deliveryColumns + ", status, available_at, deferred_at, lease_expires_at, enqueued_at, " +
 		"taken_at, last_error, unique_key_1, unique_key_2",
+	"history": "id, delivery_id, " + deliveryColumns + ", outcome, enqueued_at, taken_at, ended_at, answer, error, " +
+		"unique_key_1, unique_key_2, retried_at",
 }
 
 func (b *testBundle) allRows() (all [][]string) {
 	for _, table := range tables {
 		columns := stdcmp.Or(oldColumns[table], "*")
 		if b.kind == "mysql" {
-			columns = "*"
+			columns = strings.Replace(columns, "target_digest", "session_id", 1)
 		}
 		all = append(all, b.rows("SELECT "+columns+" FROM new."+table))
 	}

@@ -1,0 +1,77 @@
+//go:build system || soak
+
+package upgrade_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+const release080 = "7-432d472f"
+
+// loadParcels loads the recording of 0.8.0, and declares only the receivers of its batch and its failures.
+func (b *testBundle) loadParcels() {
+	b.load(release080).options.Registry = waybill.NewRegistry()
+	for key, event := range map[string]string{"refund": "parcel.failed", "import": "row", "report": "imported"} {
+		b.options.Registry.Add(waybill.Receiver{Key: key, Event: event, Run: func(context.Context, *waybill.Delivery) error {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			b.ran = append(b.ran, key)
+			return nil
+		}})
+	}
+	b.options.Registry.Add(waybill.Receiver{
+		Key: "ship", Event: "parcel", Options: waybill.Options{OnFailure: "parcel.failed"},
+		Run: func(context.Context, *waybill.Delivery) error { return waybill.Permanent(context.Canceled) },
+	})
+}
+
+// expectParcels finishes the recorded batch, and fails the shipment once more.
+func (b *testBundle) expectParcels(st store.Store) {
+	afterTheRecording(st)
+	report, err := ops.Status(b.Context(), st, nil)
+	b.must(err)
+	if problems := fmt.Sprint(report.Problems); !strings.Contains(problems, "label.failed has no receiver") {
+		b.Errorf("the status misses the failure that 0.8.0 has marked: %s", problems)
+	}
+	failed, _, err := ops.List(b.Context(), st, store.Filter{Receiver: "ship"})
+	b.must(err)
+	b.equal("the failure event", failed[0].FailureEvent, "parcel.failed")
+	_, err = st.Retry(b.Context(), store.Filter{Receiver: "ship"})
+	b.must(err)
+	b.deliver(st, "import", "import", "report", "refund", "refund")
+}
+
+func TestStoreOfRelease080(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.loadParcels()
+		want := b.allRows()
+		b.equal("changes of two migrations", []bool{b.migrate(), b.migrate()}, []bool{true, false})
+		b.equal("rows", b.allRows(), want)
+		b.expectNewDefinitions()
+		b.expectParcels(b.open())
+
+		b.exec("ALTER TABLE new.history DROP COLUMN failure_unreceived")
+		b.equal("changes without a column", []bool{b.migrate(), b.migrate()}, []bool{true, false})
+	})
+}
+
+func TestStoreOfRelease080IsMigratedWhileItIsOpen(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.loadParcels()
+		st := b.open()
+		b.expectParcels(st)
+		tables := port.Of(st).Tables()
+		b.equal("it knows the column at first", tables.Knows("batch.parent_id"), b.kind == "sqlite")
+		b.migrate()
+		b.must(st.Heartbeat(b.Context(), store.Process{ID: "worker", Kind: "worker"}))
+		b.equal("it knows the column after a heartbeat", tables.Knows("batch.parent_id"), true)
+	})
+}
