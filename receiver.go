@@ -148,8 +148,9 @@ type Options struct {
 	//
 	// The rarer cases, which docs/failure-events.md omits:
 	//
-	//   - A targets function of its receivers gets the failed delivery from DeliveryFrom. It may take 800 ms in
-	//     SQLite. In PostgreSQL it has the store's timeout, and one that hangs holds up the failures with this event.
+	//   - A targets function of its receivers gets the failed delivery from DeliveryFrom. If the receiver was set
+	//     aside, that delivery only has what the Failure has. In PostgreSQL and MySQL, a function that hangs and
+	//     ignores its context holds up the failures with this event.
 	//   - A circle that passes through the subscriber of another program is not refused.
 	//   - Decode does not refuse an original event with a newer version than this program declares. Compare
 	//     Failure.EventVersion if only a newer release can read it.

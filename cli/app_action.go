@@ -32,6 +32,7 @@ type action struct {
 	limit int
 	yes   bool
 
+	warned  bool  // the command has printed a warning, so it asks even for a few rows
 	omitted error // why the question left out some rows
 
 	done     string // as in "retried"
@@ -140,14 +141,19 @@ func (a *action) ask(cmd *cobra.Command) error {
 		return err
 	}
 	a.omitted = err
-	if n <= askedAbove {
+	if n <= askedAbove && !a.warned {
 		return nil
 	}
 	rows := words.Grouped(n)
 	if limit != a.limit && n >= limit {
 		rows += " or more"
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s. Continue? [y/N] ", a.question(rows))
+	return confirm(cmd, a.question(rows))
+}
+
+// confirm returns an error unless the user answers yes.
+func confirm(cmd *cobra.Command, question string) error {
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s. Continue? [y/N] ", question)
 	answer := make(chan string, 1)
 	go func() { // it ends with the process
 		text, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // the end of the input means no

@@ -88,7 +88,7 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 		}
 		cells := []any{
 			d.ID, d.EventID, cmp.Or(d.TaskType, d.Event, "(deleted)"), receiverText(d.Receiver, d.Target), attempts,
-			statusText(d, now), ops.Brief(d.LastError),
+			statusText(d, now), errorText(d),
 		}
 		if hasTasks {
 			cells = slices.Insert(cells, taskColumn, any(cmp.Or(ops.Brief(d.TaskID), "-")))
@@ -99,6 +99,14 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 		table.add(cells...)
 	}
 	table.print(out)
+}
+
+// errorText also names the failure event, because a column of its own would shift the fields that scripts count.
+func errorText(d store.Delivery) string {
+	if d.FailureEvent != "" {
+		return "(fired " + ops.Brief(d.FailureEvent) + ") " + ops.Brief(d.LastError)
+	}
+	return ops.Brief(d.LastError)
 }
 
 func receiverText(receiver, target string) string {

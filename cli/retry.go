@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/advice/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -112,6 +113,9 @@ func (r *retry) check(args []string) error {
 func (r *retry) run(cmd *cobra.Command) error {
 	r.done = "retried"
 	r.question = func(rows string) string {
+		if rows == "1" {
+			return "1 delivery" + ofReceiver(r.filter.Receiver) + " will be sent again" + r.alsoEarly()
+		}
 		return fmt.Sprintf("%s deliveries%s will be sent again, the oldest first%s",
 			rows, ofReceiver(r.filter.Receiver), r.alsoEarly())
 	}
@@ -120,6 +124,8 @@ func (r *retry) run(cmd *cobra.Command) error {
 			return fmt.Sprintf("%s lost runs%s will start again; a worker that is only cut off could still be running them",
 				rows, ofReceiver(r.filter.Receiver))
 		}
+	} else if err := r.warn(cmd, r.filter); err != nil {
+		return err
 	}
 	r.change = r.retry
 	retried, err := r.action.run(cmd)
@@ -142,6 +148,16 @@ func (r *retry) run(cmd *cobra.Command) error {
 		return r.explainNone(cmd)
 	}
 	return r.explainPause(cmd)
+}
+
+// warn says which failure events have already fired for the selected deliveries.
+func (r *retry) warn(cmd *cobra.Command, filter store.Filter) error {
+	filter.Limit = r.limit
+	warning, err := read.RetryWarning(cmd.Context(), r.store, filter)
+	if r.warned = warning != ""; r.warned {
+		fmt.Fprintln(cmd.ErrOrStderr(), printable(warning))
+	}
+	return err
 }
 
 // explainNone says what the matching deliveries wait for, if none was retried.
@@ -227,6 +243,12 @@ func (r *retry) retry(ctx context.Context, limit int, action ops.Action) (int, e
 // it did not succeed.
 func (r *retry) attempt(cmd *cobra.Command) (err error) {
 	id, err := r.attempted(cmd.Context())
+	if err == nil {
+		err = r.warn(cmd, store.Filter{IDs: []int64{id}, Status: r.filter.Status})
+	}
+	if err == nil && r.warned && !r.yes && onTerminal(cmd) {
+		err = confirm(cmd, fmt.Sprintf("delivery %d will be sent again", id))
+	}
 	if err != nil {
 		return err
 	}

@@ -154,3 +154,15 @@ func TestTableFitsTerminal(t *testing.T) {
 		t.Errorf("a pipe gets\n%s", &pipe)
 	}
 }
+
+func TestRetryAsksIfAFailureEventHasFired(t *testing.T) {
+	t.Parallel()
+	b := setupRefunded(t)
+	for _, args := range []string{"retry --receiver ship", "retry --wait 1"} {
+		tty := newTerminal(t)
+		got := b.runOn(t.Context(), tty, func() { io.WriteString(tty, "n\n") }, strings.Fields(args)...)
+		if screen := tty.screen.String(); got.out != "" || !strings.Contains(screen, "parcel.failed has already fired") {
+			t.Errorf("%s printed %q, and the terminal shows %q", args, got.out, screen)
+		}
+	}
+}

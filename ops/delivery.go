@@ -55,7 +55,7 @@ func List(ctx context.Context, st store.Store, filter store.Filter) (page []stor
 		return []store.Delivery{}, 0, typed(read.CheckNames(ctx, st, filter)) // not null in JSON
 	}
 	read.ShowPlaceholders(page)
-	if err := read.ShowTasks(ctx, st, page); err != nil {
+	if err := cmp.Or(read.ShowTasks(ctx, st, page), read.ShowFailureEvents(ctx, st, page)); err != nil {
 		return nil, 0, err
 	}
 	if len(page) > limit {

@@ -30,6 +30,9 @@ type Delivery struct {
 	Unplanned bool `json:"unplanned,omitempty"`
 	// Batch is set by package ops to the batch that the delivery counts for, or to the newest of several.
 	Batch int64 `json:"batch,omitempty"`
+	// FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already
+	// fired for it, whose effects a retry won't undo.
+	FailureEvent string `json:"failure_event,omitempty"`
 	// Package ops sets these three for a task of an Asynq Outbox.
 	AsynqQueue string `json:"asynq_queue,omitempty" dashboard:"show"`
 	TaskType   string `json:"task_type,omitempty" dashboard:"show"`

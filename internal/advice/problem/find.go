@@ -41,6 +41,11 @@ func Find(s *read.State) Verdict {
 			v.Findings = append(v.Findings, slices.DeleteFunc(report(s), v.repeats)...)
 		}
 	}
+	for i, found := range v.Findings {
+		if warning := alreadyFired(s, found.Receiver()); warning != "" && found.Kind.definition().RetriesFailed {
+			v.Findings[i].Details = append(slices.Clip(found.Details), warning)
+		}
+	}
 	slices.SortStableFunc(v.Findings, func(a, b Finding) int {
 		return cmp.Or(a.Kind.Rank()-b.Kind.Rank(), cmp.Compare(b.Deliveries, a.Deliveries))
 	})

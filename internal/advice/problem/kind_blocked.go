@@ -17,7 +17,8 @@ import (
 const Blocked Kind = "blocked"
 
 var blockedKind = definition{
-	Kind: Blocked,
+	Kind:          Blocked,
+	RetriesFailed: true,
 	Meaning: "A delivery to an ordered receiver has failed, and later deliveries with the same key are waiting behind " +
 		"it.",
 	Reads:     blockingErrors,

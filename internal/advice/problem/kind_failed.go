@@ -1,24 +1,50 @@
 package problem
 
 import (
+	"context"
 	"fmt"
+	"slices"
 
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/store"
 )
 
 const Failed Kind = "failed"
 
 var failedKind = definition{
-	Kind:      Failed,
-	Meaning:   "Deliveries have failed for good in the last day.",
-	Reporters: []reporter{failed},
-	Unless:    func(v Verdict, f Finding) bool { return v.Causes[f.Receiver()].Kind == Failing },
-	Remedy:    forReceiver("when the cause is removed, run them again:", command.RetryFailed),
-	Buttons:   failedButtons,
+	Kind:          Failed,
+	Meaning:       "Deliveries have failed for good in the last day.",
+	Reads:         firedEvents,
+	RetriesFailed: true,
+	Reporters:     []reporter{failed},
+	Unless:        func(v Verdict, f Finding) bool { return v.Causes[f.Receiver()].Kind == Failing },
+	Remedy:        forReceiver("when the cause is removed, run them again:", command.RetryFailed),
+	Buttons:       failedButtons,
+}
+
+// firedEvents has the names of the failure events that each receiver's failed deliveries have fired.
+var firedEvents = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (map[string][]string, error) {
+	if slices.ContainsFunc(s.Receivers, func(r *read.Receiver) bool { return r.Failed > 0 }) {
+		return failure.FiredByReceiver(ctx, st)
+	}
+	return nil, nil
+})
+
+// alreadyFired returns the warning that goes with advice to retry a receiver's failed deliveries, or "".
+func alreadyFired(s *read.State, receiver string) string {
+	var events []string
+	for name, fired := range firedEvents.In(s) {
+		if s.Renames.Current(name) == receiver {
+			events = append(events, fired...)
+		}
+	}
+	return phrase.AlreadyFired("failed deliveries to "+stored.ShownName(receiver), events...)
 }
 
 // failed finds deliveries that an operator has to retry or cancel.

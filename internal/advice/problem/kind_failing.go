@@ -18,7 +18,8 @@ import (
 const Failing Kind = "failing"
 
 var failingKind = definition{
-	Kind: Failing,
+	Kind:          Failing,
+	RetriesFailed: true,
 	Meaning: "Most of a receiver's attempts have been failing for 2 minutes, or one delivery has been failing for 10 " +
 		"minutes. For webhooks, several endpoints are failing and none has succeeded for 15 minutes.",
 	Buttons: failingButtons,

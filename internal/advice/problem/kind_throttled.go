@@ -12,10 +12,11 @@ import (
 const Throttled Kind = "throttled"
 
 var throttledKind = definition{
-	Kind:    Throttled,
-	Meaning: "A destination is asking you to slow down, and deliveries have been waiting for 5 minutes.",
-	Effect:  NamesState,
-	Buttons: showDeliveries,
+	Kind:          Throttled,
+	RetriesFailed: true,
+	Meaning:       "A destination is asking you to slow down, and deliveries have been waiting for 5 minutes.",
+	Effect:        NamesState,
+	Buttons:       showDeliveries,
 }
 
 // throttled finds receivers whose destination asks to wait. Workers pause them for that

@@ -37,6 +37,8 @@ type definition struct {
 	Effect    Effect
 	Remedy    func(Finding) Remedy   // for the findings that don't have their own
 	Buttons   func(Finding) []Button // for the dashboard, the most useful first
+	// RetriesFailed is set if its remedy can retry failed deliveries. The text then names their failure events.
+	RetriesFailed bool
 }
 
 // reporter detects a problem that is independent of all others. It doesn't use the store or change the state.

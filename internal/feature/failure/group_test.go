@@ -123,9 +123,9 @@ func TestEachFailureOfAGroupHasItsOwnEvent(t *testing.T) {
 		b.serve(b.store)
 		time.Sleep(time.Second)
 		for i, failure := range b.wantRefunds(3) {
-			events, err := b.store.Events(b.Context(), store.EventFilter{IDs: []int64{b.refunds[i].Event.ID}})
+			events, err := b.store.Events(b.Context(), store.EventFilter{IDs: []int64{failure.EventID}})
 			b.must(err)
-			if e := events[0]; e.CausationID != failure.EventID || e.CorrelationID != fmt.Sprint(failure.EventID) {
+			if e := b.refunds[i].Event; e.CausationID != failure.EventID || e.CorrelationID != events[0].CorrelationID {
 				b.Errorf("the failure of event %d has the cause %d and the correlation id %q", failure.EventID, e.CausationID, e.CorrelationID)
 			}
 		}

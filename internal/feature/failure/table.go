@@ -19,6 +19,9 @@ type statements struct {
 	originals string // returns the id of each event, its Keep in seconds, its headers and the size of its payload
 	// unreceived returns the fields of Unreceived, without the error.
 	unreceived func(columns) string
+	// fired returns the delivery and the event's name for each time that the deliveries @ids have failed, oldest first.
+	fired  func(columns) string
+	failed string // the table and the condition for the deliveries that are failed now
 }
 
 var feature = sqldb.Feature[statements]{Name: "failure events"}

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/feature/flowrows"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -49,6 +51,9 @@ func Explain(
 	if err := read.ShowTasks(ctx, st, deliveries); err != nil {
 		return nil, err
 	}
+	if err := read.ShowFailureEvents(ctx, st, deliveries); err != nil {
+		return nil, err
+	}
 	interrupted, err := interruptedRuns(ctx, st, deliveries)
 	if err != nil {
 		return nil, err
@@ -71,6 +76,9 @@ func Explain(
 			}
 		}
 		d.Text, d.Fix = describe(now, d)
+		if err := warnOfFailureEvent(ctx, st, d); err != nil {
+			return nil, err
+		}
 		d.Pause = now.PauseOf(d.Receiver)
 		if d.LostRuns > 0 { // the history does not have them
 			d.Text += fmt.Sprintf("; %s ended without an outcome, because a worker was killed or lost the database",
@@ -78,6 +86,21 @@ func Explain(
 		}
 	}
 	return details, nil
+}
+
+// warnOfFailureEvent adds to the text if the advice is to retry a delivery whose failure event has fired.
+func warnOfFailureEvent(ctx context.Context, st store.Store, d *Explained) error {
+	if d.FailureEvent != "" {
+		d.Text += "; " + phrase.AlreadyFired("it", d.FailureEvent)
+	}
+	if d.BlockedBy == 0 || d.BlockedBy == d.ID {
+		return nil
+	}
+	fired, err := failure.Fired(ctx, st, []int64{d.BlockedBy})
+	if event := fired[d.BlockedBy]; event != "" {
+		d.Text += "; " + phrase.AlreadyFired(fmt.Sprint("delivery ", d.BlockedBy), event)
+	}
+	return err
 }
 
 func interruptedRuns(ctx context.Context, st store.Store, deliveries []store.Delivery) ([]int64, error) {
