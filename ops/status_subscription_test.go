@@ -152,7 +152,7 @@ func TestEventsThatCannotBePlanned(t *testing.T) {
 			p.Fatalf("the status has %+v, %v, want one problem", report, err)
 		}
 		wantError(p, errors.New(report.Problems[0].Text),
-			"the relay of the subscriber billing has not planned 2 events", "the list of tenants is gone")
+			"the relay of billing has not planned 2 events", "the list of tenants is gone")
 
 		p.noTargets.Store(false)
 		retried, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)

@@ -32,7 +32,7 @@ type Delivery struct {
 	Batch int64 `json:"batch,omitempty"`
 	// FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already
 	// fired for it, whose effects a retry won't undo.
-	FailureEvent string `json:"failure_event,omitempty"`
+	FailureEvent string `json:"failure_event,omitempty" dashboard:"show"`
 	// Package ops sets these three for a task of an Asynq Outbox.
 	AsynqQueue string `json:"asynq_queue,omitempty" dashboard:"show"`
 	TaskType   string `json:"task_type,omitempty" dashboard:"show"`

@@ -753,6 +753,9 @@ components:
               event_recorded_at:
                   type: string
                   format: date-time
+              failure_event:
+                  description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
+                  type: string
               fix:
                   description: the command that helps
                   type: string
@@ -1348,6 +1351,9 @@ components:
                   type: string
               event_id:
                   type: integer
+              failure_event:
+                  description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
+                  type: string
               id:
                   type: integer
               last_error:
@@ -1672,6 +1678,9 @@ components:
                   type: string
               event_id:
                   type: integer
+              failure_event:
+                  description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
+                  type: string
               id:
                   type: integer
               last_error:
@@ -1992,6 +2001,9 @@ components:
               event_recorded_at:
                   type: string
                   format: date-time
+              failure_event:
+                  description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
+                  type: string
               fix:
                   description: the command that helps
                   type: string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/advice/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -98,6 +99,12 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 	}
 	selection.ForRetry(&filter.Filter, &a)
 	a.Lost = lostParam.of(r)
+	var warning string
+	if !a.Lost {
+		if warning, err = read.RetryWarning(ctx, st, filter.Filter); err != nil {
+			return c, err
+		}
+	}
 	c.Count, err = ops.Retry(ctx, st, filter.Filter, a)
 	c.Text = subject(a, c.Count, "", filter.Receiver) + " sent again"
 	if filter.Receiver != "" && c.Count > 0 && err == nil {
@@ -109,6 +116,9 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 		c.Text += "; a worker that is only cut off could still be running them"
 	}
 	c.Text += earlyText(a)
+	if warning != "" && c.Count > 0 {
+		c.Text += "; " + warning
+	}
 	c.Note = filter.found.Note
 	return c, err
 }

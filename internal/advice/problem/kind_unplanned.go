@@ -16,7 +16,8 @@ const Unplanned Kind = "unplanned"
 
 var unplannedKind = definition{
 	Kind: Unplanned,
-	Meaning: "A subscriber's relay is running, but still hasn't created the deliveries for an event after 2 minutes. " +
+	Meaning: "The relay of a subscriber, or of a receiver that a failure event has set aside, is running, " +
+		"but still hasn't created the deliveries for an event after 2 minutes. " +
 		"This is also reported when such an event has lost its place in the order.",
 	Reporters: []reporter{unplanned},
 	Unless:    allWritesRefused,
@@ -40,7 +41,7 @@ func unplanned(s *read.State) (found []Finding) {
 		}
 		events := Finding{
 			Kind: Unplanned, Since: r.UnplannedSince, Deliveries: r.Unplanned, Stalled: true,
-			What: fmt.Sprintf("the relay of the subscriber %s has not planned %s, the oldest since %s", r.Key,
+			What: fmt.Sprintf("the relay of %s has not planned %s, the oldest since %s", r.Key,
 				words.Count(r.Unplanned, "event", "events"), s.Clock(r.UnplannedSince)),
 			Details: []string{"its relay does not keep up, waits for a lock, or declares the receiver without Subscribe"},
 		}
