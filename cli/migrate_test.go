@@ -17,16 +17,18 @@ func TestMigratePrintsSteps(t *testing.T) {
 		b.store, b.backend = "", ""
 		headings := regexp.MustCompile(`(?m)^-- (?:Waybill, step (\d+)|(River))$`)
 		for args, want := range map[string]string{
-			"":                          "2 3 4 5 6 7",
-			"--from 1":                  "2 3 4 5 6 7",
-			"--from 2":                  "3 4 5 6 7",
-			"--from 7":                  "",
+			"":                          "2 3 4 5 6 7 8",
+			"--from 1":                  "2 3 4 5 6 7 8",
+			"--from 2":                  "3 4 5 6 7 8",
+			"--from 8":                  "",
 			"--step 2":                  "2",
 			"--step river":              "River",
-			"--backend river:":          "River 2 3 4 5 6 7",
+			"--backend river:":          "River 2 3 4 5 6 7 8",
 			"--backend river: --step 3": "3",
-			"--store sqlite:none.db":    "2 3 4 5 6",
-			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6 7",
+			"--store sqlite:none.db":    "2 3 4 5 6 7",
+			"--store mysql:":            "2 3",
+			"--store mysql: --from 2":   "3",
+			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6 7 8",
 		} {
 			var got []string
 			for _, match := range headings.FindAllStringSubmatch(b.succeeds(strings.Fields("migrate --print "+args)...).out, -1) {

@@ -15,7 +15,7 @@ func setupRefunded(t *testing.T) *testBundle {
 `)
 	b.backend = "local:"
 	for range 2 {
-		b.succeeds("fire", "parcel.packed", "{}")
+		b.succeeds("fire", "parcel.packed", "--payload", "{}")
 	}
 	b.succeeds("relay", "--once")
 	return b

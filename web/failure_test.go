@@ -17,6 +17,7 @@ func TestFailureEventsHideThePayload(t *testing.T) {
 	fails := func(context.Context, *waybill.Delivery) error { return waybill.Permanent(errors.New("broken")) }
 	reg.Add(waybill.Receiver{Key: "ship", Event: "e", Run: fails, Options: waybill.Options{OnFailure: "ship.failed"}})
 	reg.Add(waybill.Receiver{Key: "book", Event: "e", Run: fails, Options: waybill.Options{OnFailure: "book.failed"}})
+	reg.Add(waybill.Receiver{Key: "label", Event: "e", Run: fails, Options: waybill.Options{OnFailure: "label.failed"}})
 	reg.Add(waybill.Receiver{Key: "refund", Event: "ship.failed", Run: func(_ context.Context, d *waybill.Delivery) error {
 		return waybill.Permanent(fmt.Errorf("refused %s", d.Event.Payload))
 	}})
@@ -32,7 +33,15 @@ func TestFailureEventsHideThePayload(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		for _, page := range []string{"", "deliveries", "errors", "event/2", "delivery/2", "delivery/3"} {
+		pages := []string{"", "deliveries", "errors"}
+		for _, receiver := range []string{"refund", "undo"} {
+			found, err := st.Deliveries(t.Context(), store.Filter{Receiver: receiver})
+			if len(found) != 1 {
+				t.Fatalf("%s has the deliveries %v: %v", receiver, found, err)
+			}
+			pages = append(pages, fmt.Sprint("event/", found[0].EventID), fmt.Sprint("delivery/", found[0].ID))
+		}
+		for _, page := range pages {
 			for _, user := range []string{"ada", "oscar"} {
 				if got := b.get(user, page); strings.Contains(got.body, "SECRET") != users[user].Payloads {
 					t.Errorf("%q, for %s: %s", page, user, got.text())
@@ -40,7 +49,7 @@ func TestFailureEventsHideThePayload(t *testing.T) {
 			}
 		}
 		for page, want := range map[string]string{
-			"":                   "no receiver got the failure event of 1 delivery to book",
+			"":                   "no receiver got the failure event of 1 delivery to label",
 			"receiver?name=ship": "a failure fires ship.failed",
 		} {
 			for _, user := range []string{"ada", "oscar"} {
