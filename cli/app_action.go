@@ -197,6 +197,14 @@ func ofReceiver(receiver string) string {
 	return " of " + printable(ops.ReceiverName(receiver))
 }
 
+// ofSelection describes a filter in a question, as in " of crm in batch 7".
+func ofSelection(filter store.Filter) string {
+	if filter.Batch == 0 {
+		return ofReceiver(filter.Receiver)
+	}
+	return fmt.Sprint(ofReceiver(filter.Receiver), " in batch ", filter.Batch)
+}
+
 // addFilterFlags adds the flags that select deliveries.
 func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter, own *port.OwnIDs) {
 	addOwnIDFlags(flags, own, "only deliveries of")
@@ -212,6 +220,7 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter, own *port.OwnIDs
 	flags.Func("receiver", "only deliveries to this `receiver`", once(&filter.Receiver))
 	const targetUsage = "only deliveries with this `target`: a destination, a key, or a keyless task's type"
 	flags.Func("target", targetUsage, once(&filter.Target))
+	flags.Func("batch", "only deliveries of the batch with this `id`, without its nested batches", batchID(&filter.Batch))
 	event := ""
 	const eventUsage = "only deliveries of events with this `id or name`; several as in 41,42"
 	flags.Func("event", eventUsage, func(text string) error {
@@ -244,6 +253,17 @@ func once(into *string) func(string) error {
 		}
 		*into = text
 		return nil
+	}
+}
+
+// batchID is once for the id of a batch. It refuses 0, which would select everything.
+func batchID(into *int64) func(string) error {
+	set := once(new(string))
+	return func(text string) (err error) {
+		if *into, err = parse.ID(text); err != nil || *into < 1 {
+			return errors.New("use the id of a batch, as `bridge batches` prints it")
+		}
+		return set(text)
 	}
 }
 

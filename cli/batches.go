@@ -1,13 +1,19 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -17,10 +23,12 @@ func (a *app) batchesCommand() *cobra.Command {
 	cmd := withJSON(&cobra.Command{
 		Use:   "batches [ID]",
 		Short: "Show the progress of batches, or cancel one",
-		Long: `Show the progress of batches, newest first, and what each open one waits for.
+		Long: `Show the progress of batches, newest first, and what each open one is waiting for. With an
+ID, also show that batch's nested batches and the failures that you can still retry.
 
-MEMBERS counts events, and the columns after it count their deliveries. When none is owed, a
-relay fires the event THEN. "bridge fire --then" starts a batch.`,
+MEMBERS counts events, and the columns after it count their deliveries. When they have all
+finished, Waybill fires the completion event, and these totals stop changing.
+"bridge fire --then" starts a batch.`,
 		Example: "  bridge batches\n  bridge batches --open\n  bridge batches 7 --json | jq '.[0].owed'",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -28,12 +36,17 @@ relay fires the event THEN. "bridge fire --then" starts a batch.`,
 				if filter.ID, err = parseID(args[0]); err != nil {
 					return err
 				}
+				return a.withStore(cmd, func(st store.Store) error { return a.showBatch(cmd, st, filter.ID) })
+			}
+			if filter.Open && filter.Parent != 0 {
+				return usagef("--open and --parent exclude each other: remove one")
 			}
 			return a.withStore(cmd, func(st store.Store) error { return a.listBatches(cmd, st, filter) })
 		},
 	})
 	flags := cmd.Flags()
 	flags.BoolVar(&filter.Open, "open", false, "only batches that have not ended, oldest first")
+	flags.Func("parent", "only batches that are nested in the batch with this `id`, oldest first", batchID(&filter.Parent))
 	flags.IntVar(&filter.Limit, "limit", 20, "show at most `N` batches")
 	flags.Int64Var(&filter.After, "after", 0, "continue the list after the batch with this `id`")
 	cmd.AddCommand(a.cancelBatchCommand())
@@ -67,18 +80,83 @@ func (a *app) printBatches(out io.Writer, page []ops.Batch, filter ops.BatchFilt
 		fmt.Fprintln(out, "there are no batches")
 		return
 	}
-	table := newTable(5, "BATCH", "NAME", "STATE", "THEN", "STARTED (UTC)", "MEMBERS", "OWED", "SUCCEEDED", "FAILED", "CANCELLED")
+	printBatchTable(out, page, now)
+	for _, b := range page {
+		if b.EndedAt.IsZero() {
+			fmt.Fprintln(out)
+			a.printPause(out, fmt.Sprintf("batch %d: %s", b.ID, b.Text), b.Fix)
+		}
+	}
+}
+
+func printBatchTable(out io.Writer, page []ops.Batch, now time.Time) {
+	table := newTable(5, "BATCH", "NAME", "STATE", "COMPLETION EVENT", "STARTED (UTC)",
+		"MEMBERS", "UNFINISHED", "SUCCEEDED", "FAILED", "CANCELLED")
 	for _, b := range page {
 		table.add(b.ID, ops.Brief(b.Name), b.State, stored.ShownName(b.Then), ops.Clock(b.CreatedAt, now),
 			b.Members, b.Owed, b.Succeeded, b.Failed, b.Cancelled)
 	}
 	table.print(out)
-	for _, b := range page {
-		if b.EndedAt.IsZero() || filter.ID != 0 {
-			fmt.Fprintln(out)
-			a.printPause(out, fmt.Sprintf("batch %d: %s", b.ID, b.Text), b.Fix)
-		}
+}
+
+func (a *app) showBatch(cmd *cobra.Command, st store.Store, id int64) error {
+	b, err := ops.InspectBatch(cmd.Context(), st, id)
+	if err != nil {
+		return err
 	}
+	now, err := st.Now(cmd.Context())
+	if err != nil {
+		return err
+	}
+	return printAs(cmd, []ops.BatchDetails{*b}, func(out io.Writer) { a.printBatch(out, b, now) })
+}
+
+func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
+	printBatchTable(out, []ops.Batch{b.Batch}, now)
+	fmt.Fprintln(out, "\nreceivers that count:", printable(cmp.Or(b.Receivers, "all")))
+	if b.Parent != 0 {
+		fmt.Fprintln(out, "nested in batch", b.Parent)
+	}
+	a.printPause(out, fmt.Sprintf("batch %d: %s", b.ID, b.Text), b.Fix)
+	if b.StillFailed > 0 {
+		fmt.Fprintf(out, "\n%s still failed\n", words.Count(b.StillFailed, "delivery is", "deliveries are"))
+		if b.RetryWarning != "" {
+			fmt.Fprintln(out, printable(b.RetryWarning))
+		}
+		fmt.Fprintln(out, "  errors: ", a.named(command.BatchErrors(b.ID)))
+		fmt.Fprintln(out, "  list:   ", a.named(command.ListBatchFailures(b.ID)))
+		fmt.Fprintln(out, "  retry:  ", a.named(command.RetryBatch(b.ID)))
+		fmt.Fprintln(out, "  dismiss:", a.named(command.DismissBatch(b.ID)))
+	} else if b.Failed > 0 {
+		fmt.Fprintln(out, "\nno failures are left to retry: they were retried, dismissed or pruned, or 0.8.0 ended the batch")
+	}
+	if len(b.Nested) > 0 {
+		fmt.Fprintln(out, "\nnested batches:")
+		printBatchTable(out, b.Nested, now)
+	}
+	if b.MoreNested {
+		fmt.Fprintln(out, "there are more:", a.named(command.Batches), "--parent", b.ID, "--after", b.Nested[len(b.Nested)-1].ID)
+	}
+	if len(b.NestedFailures) > 0 {
+		fmt.Fprintln(out)
+	}
+	for _, nested := range b.NestedFailures {
+		fmt.Fprintf(out, "nested batch %d still has %s: %s\n", nested.Batch,
+			words.Count(nested.Failed, "failed delivery", "failed deliveries"), a.named(command.ShowBatch(nested.Batch)))
+	}
+}
+
+// noteNestedFailures warns if --batch leaves out failed deliveries, so that nobody takes the whole tree for repaired.
+func (a *app) noteNestedFailures(cmd *cobra.Command, st store.Store, filter store.Filter) error {
+	if filter.Batch == 0 || cmp.Or(filter.Status, waybill.Failed) != waybill.Failed {
+		return nil
+	}
+	failing, err := batches.TableOf(st).FailingWithin(cmd.Context(), filter.Batch)
+	if slices.ContainsFunc(failing, func(b batches.Failing) bool { return b.ID != filter.Batch }) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "nested batches have failed deliveries, which --batch %d leaves out: see `%s`\n",
+			filter.Batch, a.named(command.ShowBatch(filter.Batch)))
+	}
+	return err
 }
 
 func (a *app) cancelBatchCommand() *cobra.Command {
@@ -86,10 +164,11 @@ func (a *app) cancelBatchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel ID",
 		Short: "Cancel a batch and its deliveries",
-		Long: `Cancel a batch as a whole: its owed deliveries are cancelled, and its event never follows.
-This cannot be undone. Running deliveries continue, unless you add --running.
+		Long: `Cancel a batch, its unfinished deliveries and the batches that are nested in it. Its
+completion event will never fire, and you can't undo this. Running deliveries finish their
+current attempt, unless you add --running.
 
-To let the event follow, cancel only deliveries instead, with "bridge cancel".`,
+If you still want the completion event, use "bridge cancel --batch ID" instead.`,
 		Example:     "  bridge batches cancel 7 --reason 'the import had the wrong file'",
 		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -28,7 +28,7 @@ func TestFileAsABatch(t *testing.T) {
 		b.reports("batch 2: waits for 1 delivery. Delivery 502: Not delivered to a yet", "batches", "2")
 		b.reports("there are more: add --after 2", "batches", "--limit", "1")
 
-		b.reports("batch 1 is cancelled with 501 deliveries, and its event will not follow", "batches", "cancel", "1")
+		b.reports("batch 1 is cancelled with 501 deliveries, and its completion event will not fire", "batches", "cancel", "1")
 		b.succeeds("cancel", "502")
 		b.succeeds("relay", "--all-lanes", "--once")
 		b.reports("no batch is open", "batches", "--open")
@@ -60,5 +60,40 @@ func TestWrongInputForBatches(t *testing.T) {
 		b.fails(1, []string{"there is no batch 9"}, "batches", "9")
 		b.fails(1, []string{"there is no batch 9"}, "batches", "cancel", "9")
 		b.fails(2, []string{"name one batch"}, "batches", "cancel")
+	})
+}
+
+func TestRepairTheFailuresOfOneBatch(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, `receivers:
+- {key: import, event: row, lane: rows, max_attempts: 1, on_failure: row.rejected, exec: ['false']}
+- {key: audit, event: row, delay: 1h, exec: ['true']}
+- {key: mail, event: done, exec: ['true']}
+- {key: refund, event: row.rejected, delay: 1h, exec: ['true']}
+`)
+		b.backend = "local:"
+		row := []string{"fire", "row", "--payload", "{}", "--then", "done", "--batch-receiver", "import"}
+		b.succeeds(row...)
+		b.succeeds(append(row, "--wait-for-failed")...)
+		b.reports("failed: 2 succeeded: 1", "relay", "--all-lanes", "--once") // the completion event is in an earlier lane
+
+		const fired = "the failure event row.rejected has already fired for failed deliveries in batch "
+		if status := b.run("status").out; !strings.Contains(status, fired+"2") || strings.Contains(status, "batch 1") {
+			t.Errorf("only batch 2 is blocked, but the status is:\n%s", status)
+		}
+		b.reports("receivers that count: import", "batches", "1")
+		b.reports("1 delivery is still failed "+fired+"1", "batches", "1")
+		b.reports("import 1 1", "errors", "--batch", "1")
+		b.reports(`"batch": 2`, "list", "--batch", "2", "--json")
+		b.reports("part of batch 1", "show", strings.Fields(strings.Split(b.succeeds("list", "--batch", "1").out, "\n")[1])[0])
+		b.reports("retried: 1", "retry", "--batch", "1")
+		b.reports("no failures are left to retry", "batches", "1")
+		b.reports("cancelled: 1", "cancel", "--batch", "1")
+		b.reports("cancelled: 1", "cancel", "--batch", "2", "--status", "failed")
+		for _, name := range []string{"list", "retry", "cancel", "errors"} {
+			b.fails(1, []string{"there is no batch 9"}, name, "--batch", "9")
+			b.fails(2, []string{"the id of a batch"}, name, "--batch", "0")
+		}
 	})
 }

@@ -35,7 +35,9 @@ no longer reports it, and its key continues. IDs are the same as for "bridge ret
 --dedupe-key and --correlation-id find owed and failed deliveries of any age. If an incoming
 row with that id has not been fired yet, the command names the row and exits with status 1.
 
-"bridge retry --status cancelled" undoes it.`,
+With --batch, the completion event still fires. "bridge batches cancel" prevents that.
+
+"bridge retry --status cancelled" undoes a cancel.`,
 		Example: `  bridge cancel --event 4711
   bridge cancel --dedupe-key order-7
   bridge cancel --all --receiver crm.notify --reason 'the CRM was imported by hand'
@@ -49,14 +51,17 @@ row with that id has not been fired yet, the command names the row and exits wit
 			if status == waybill.Running && !c.Running {
 				return usagef("--status running: add --running to interrupt these runs")
 			}
-			named := len(args) > 0 || filter.Events != nil || filter.Event != "" || own != (port.OwnIDs{})
+			named := len(args) > 0 || filter.Events != nil || filter.Event != "" || filter.Batch != 0 || own != (port.OwnIDs{})
 			if !all && status != waybill.Failed && !named {
-				return usagef("name deliveries, or use --event or --all, --dedupe-key or --correlation-id; " +
+				return usagef("name deliveries, or use --event or --all, --batch, --dedupe-key or --correlation-id; " +
 					"the other flags select some of these")
 			}
 			return a.withSelection(cmd, args, &filter, func(st store.Store) error {
 				found, err := selection.ByOwnIDs(cmd.Context(), st, own, &filter)
 				if err != nil {
+					return err
+				}
+				if err := a.noteNestedFailures(cmd, st, filter); err != nil {
 					return err
 				}
 				busy := 0
@@ -70,12 +75,12 @@ row with that id has not been fired yet, the command names the row and exits wit
 				}
 				c.question = func(rows string) string {
 					if c.Running {
-						return rows + " deliveries" + ofReceiver(filter.Receiver) + " will be cancelled or interrupted"
+						return rows + " deliveries" + ofSelection(filter) + " will be cancelled or interrupted"
 					}
 					if !c.Failed {
 						rows += " " + cmp.Or(filter.State, string(status))
 					}
-					return rows + " deliveries" + ofReceiver(filter.Receiver) + " will not be sent"
+					return rows + " deliveries" + ofSelection(filter) + " will not be sent"
 				}
 				c.change = func(ctx context.Context, limit int, action ops.Action) (cancelled int, err error) {
 					filter.Limit = limit

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -16,6 +17,7 @@ import (
 func (a *app) errorsCommand() *cobra.Command {
 	var since time.Time
 	var receiver string
+	var batch int64
 	cmd := a.look(&cobra.Command{
 		Use:   "errors",
 		Short: "Show why attempts failed, most frequent cause first",
@@ -27,14 +29,23 @@ newest of them as the example. The command reads the newest 100,000 attempts at 
 ATTEMPTS counts failed attempts, and FAILED the deliveries that have no attempts left.`,
 		Example: "  bridge errors --since 06:33",
 	}, func(cmd *cobra.Command, st store.Store) error {
+		if batch != 0 && !since.IsZero() {
+			return usagef("--batch shows failures of any age: remove --since")
+		}
 		now, err := st.Now(cmd.Context())
 		if err != nil {
 			return err
 		}
-		if since.IsZero() {
-			since = now.Add(-time.Hour)
+		var causes []ops.Cause
+		var none string
+		if batch == 0 {
+			since = cmp.Or(since, now.Add(-time.Hour))
+			none = fmt.Sprintf("no attempt has failed since %s UTC", ops.Clock(since, now))
+			causes, err = ops.Errors(cmd.Context(), st, since)
+		} else if err = a.noteNestedFailures(cmd, st, store.Filter{Batch: batch}); err == nil {
+			none = fmt.Sprintf("no matching delivery of batch %d is still failed", batch)
+			causes, err = ops.BatchErrors(cmd.Context(), st, batch)
 		}
-		causes, err := ops.Errors(cmd.Context(), st, since)
 		if err != nil {
 			return err
 		}
@@ -50,17 +61,18 @@ ATTEMPTS counts failed attempts, and FAILED the deliveries that have no attempts
 				}
 			}
 		}
-		return printAs(cmd, causes, func(out io.Writer) { printCauses(out, causes, since, now) })
+		return printAs(cmd, causes, func(out io.Writer) { printCauses(out, causes, none, now) })
 	})
 	cmd.Flags().Func("since", "only attempts that ended since this `time`, as in 90m, 2d or 06:33 (UTC) (default 1h)",
 		sinceTime(&since))
 	cmd.Flags().Func("receiver", "only attempts of this `receiver`", once(&receiver))
+	cmd.Flags().Func("batch", "group the failed deliveries of the batch with this `id` (the newest 10,000)", batchID(&batch))
 	return cmd
 }
 
-func printCauses(out io.Writer, causes []ops.Cause, since, now time.Time) {
+func printCauses(out io.Writer, causes []ops.Cause, none string, now time.Time) {
 	if len(causes) == 0 {
-		fmt.Fprintf(out, "no attempt has failed since %s UTC\n", ops.Clock(since, now))
+		fmt.Fprintln(out, none)
 		return
 	}
 	table := newTable(1, "RECEIVER", "ATTEMPTS", "FAILED", "FIRST (UTC)", "LAST (UTC)", "DELIVERY", "ERROR")

@@ -43,13 +43,14 @@ leaves out. --dedupe-key goes to the first event without a key, so the file is w
 All lines are checked first, and then written in one transaction. The input of a pipe waits
 in a temporary file.
 
-With --then, the events are one batch. When none of their deliveries is owed, a relay fires
-that event. Its payload says how many have succeeded, have failed and were cancelled.`,
+With --then, the events form a batch. When all their deliveries have finished, Waybill fires
+that completion event, whose payload says how many succeeded, failed or were cancelled. Add
+--batch-receiver so that other receivers of the same events can't delay or change the result.`,
 		Example: `  bridge fire order.placed --payload '{"id": 1, "total": "9.90"}'
   bridge fire order.placed --payload @order.json
   bridge fire --file events.jsonl
   zcat events.jsonl.gz | bridge fire --file -
-  bridge fire --file photos.jsonl --then album.uploaded`,
+  bridge fire --file photos.jsonl --then album.uploaded --batch-receiver photo.resize`,
 		Args:        cobra.ArbitraryArgs,
 		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -58,7 +59,7 @@ that event. Its payload says how many have succeeded, have failed and were cance
 			case f.maxMiB < 1 || f.maxMiB > maxEventMiB:
 				return usagef("--max-mib %d: use 1 to %d", f.maxMiB, maxEventMiB)
 			case f.batch.Then == "" && f.batch.Options != (batch.Options{}):
-				return usagef("--batch-name and --wait-for-failed are for a batch: add --then EVENT")
+				return usagef("--batch-name, --batch-receiver and --wait-for-failed are for a batch: add --then EVENT")
 			case len(args) > 1:
 				return usagef("give one NAME, and the payload as a flag: %s %s --payload JSON",
 					cmd.CommandPath(), escape.Shell(printable(args[0])))
@@ -88,8 +89,17 @@ that event. Its payload says how many have succeeded, have failed and were cance
 	})
 	flags.StringVar(&f.event.CorrelationID, "correlation-id", "", "`id` that related events share")
 	flags.StringVar(&f.file, "file", "", "`file` with one event per line; - is standard input")
-	flags.Func("then", "fire the events as one batch, which the event with this `name` follows", once(&f.batch.Then))
+	flags.Func("then", "fire the events as a batch whose completion event has this `name`", once(&f.batch.Then))
 	flags.StringVar(&f.batch.Name, "batch-name", "", "`name` of the batch, for operators")
+	var counted []string
+	flags.Func("batch-receiver", "count only deliveries to this `receiver` for the batch; can be repeated", func(name string) error {
+		if name == "" {
+			return errEmpty
+		}
+		counted = append(counted, name)
+		f.batch.Receivers = batch.Only(counted...)
+		return nil
+	})
 	flags.BoolVar(&f.batch.WaitForFailed, "wait-for-failed", false,
 		"keep the batch open until failed deliveries are retried or dismissed")
 	flags.IntVar(&f.maxMiB, "max-mib", maxLine>>20, "maximum `size` of a line or payload file, in MiB")

@@ -26,6 +26,7 @@ func (a *app) listCommand() *cobra.Command {
 		Short: "List deliveries, newest first",
 		Example: `  bridge list --status failed --receiver crm.sync --since 06:33
   bridge list --status retrying --show-payload
+  bridge list --status failed --batch 7
   bridge list --event 4711
   bridge list --error 'connection refused' --json | jq '.[].event_id'`,
 	}, func(cmd *cobra.Command, st store.Store) error {
@@ -37,6 +38,9 @@ func (a *app) listCommand() *cobra.Command {
 			return err
 		}
 		if err := a.selectOwn(cmd, st, own, &filter); err != nil {
+			return err
+		}
+		if err := a.noteNestedFailures(cmd, st, filter); err != nil {
 			return err
 		}
 		page, next, err := ops.List(cmd.Context(), st, filter)

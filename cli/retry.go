@@ -42,6 +42,7 @@ or --status scheduled it is due now.
 worker that is only cut off from the database could still be running them.`,
 		Example: `  bridge retry --receiver crm.notify --now
   bridge retry 4711
+  bridge retry --batch 7
   bridge retry --receiver crm.notify --since 06:33 --rate 20/s
   bridge retry --wait --receiver crm.notify`,
 		Annotations: map[string]string{globalsInHelp: writerFlags},
@@ -56,6 +57,9 @@ worker that is only cut off from the database could still be running them.`,
 			return a.withSelection(cmd, args, &r.filter, func(st store.Store) error {
 				r.store = st
 				if err := a.selectOwn(cmd, st, r.own, &r.filter); err != nil {
+					return err
+				}
+				if err := a.noteNestedFailures(cmd, st, r.filter); err != nil {
 					return err
 				}
 				if r.wait {
@@ -79,7 +83,7 @@ worker that is only cut off from the database could still be running them.`,
 	flags.BoolVar(&r.Lost, "lost", false, "only runs of workers whose heartbeats have stopped")
 	r.addFlags(cmd, "deliveries")
 	groupFlags(cmd, "Select deliveries",
-		"receiver", "since", "error", "event", "target", "status", "correlation-id", "dedupe-key", "key", "queue")
+		"receiver", "batch", "since", "error", "event", "target", "status", "correlation-id", "dedupe-key", "key", "queue")
 	groupFlags(cmd, "Include those that have not failed", "now", "early", "lost")
 	groupFlags(cmd, "Send with care", "dry-run", "rate", "limit", "wait", "timeout")
 	return cmd
@@ -105,7 +109,7 @@ func (r *retry) check(args []string) error {
 	case r.timeout <= 0:
 		return usagef("--timeout %s: use a time above 0", r.timeout)
 	case len(ids) == 0 && !r.Lost && r.own == (port.OwnIDs{}) && reflect.ValueOf(r.filter).IsZero():
-		return usagef("name deliveries, or select them with --receiver, --event, --error, --since, --target or --status")
+		return usagef("name deliveries, or select them with --receiver, --event, --error, --since, --batch, --target or --status")
 	}
 	return nil
 }
@@ -114,15 +118,15 @@ func (r *retry) run(cmd *cobra.Command) error {
 	r.done = "retried"
 	r.question = func(rows string) string {
 		if rows == "1" {
-			return "1 delivery" + ofReceiver(r.filter.Receiver) + " will be sent again" + r.alsoEarly()
+			return "1 delivery" + ofSelection(r.filter) + " will be sent again" + r.alsoEarly()
 		}
 		return fmt.Sprintf("%s deliveries%s will be sent again, the oldest first%s",
-			rows, ofReceiver(r.filter.Receiver), r.alsoEarly())
+			rows, ofSelection(r.filter), r.alsoEarly())
 	}
 	if r.Lost {
 		r.question = func(rows string) string {
 			return fmt.Sprintf("%s lost runs%s will start again; a worker that is only cut off could still be running them",
-				rows, ofReceiver(r.filter.Receiver))
+				rows, ofSelection(r.filter))
 		}
 	} else if err := r.warn(cmd, r.filter); err != nil {
 		return err

@@ -201,6 +201,9 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 	if d.TaskID != "" {
 		fmt.Fprintln(out, printable(fmt.Sprintf("task %s of type %s in queue %s", d.TaskID, d.TaskType, d.AsynqQueue)))
 	}
+	if d.Batch != 0 {
+		fmt.Fprintf(out, "part of batch %d\n", d.Batch)
+	}
 	printPayload(out, d.Payload)
 	if len(d.History) == 0 {
 		return

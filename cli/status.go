@@ -141,6 +141,9 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 	for _, warning := range report.Warnings {
 		fmt.Fprintf(out, "\nwarning: %s\n", printable(a.named(warning)))
 	}
+	for _, hint := range report.Hints {
+		fmt.Fprintf(out, "\nhint: %s\n", printable(hint))
+	}
 	a.printPauses(out, report)
 	printWaits(out, report)
 	if len(report.Receivers) > 0 {

@@ -3,6 +3,7 @@
 package metrics_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,6 +16,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -168,6 +171,20 @@ func TestAlerts(t *testing.T) {
 			s.worker(10)
 			s.pass(17*time.Minute, 1)
 		}, []firing{{"WaybillKeyBlocked", "crm", "crm.notify"}}},
+		{"blocked batch", func(s *site) {
+			s.answer.Store(new(waybill.Permanent(errDown)))
+			s.relay()
+			s.worker(10)
+			s.pass(scrapeInterval, 1)
+			err := s.store.Transaction(s.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
+				_, err := batch.Start(ctx, in, port.TxOf(tx), waybill.Event{Name: "done"}, []int64{1}, batch.Options{WaitForFailed: true})
+				return err
+			})
+			if err != nil {
+				s.Fatal(err)
+			}
+			s.pass(8*time.Minute, 0)
+		}, []firing{{"WaybillBatchBlocked", "", ""}}},
 		{"schedule fails", func(s *site) {
 			waybill.Every(s.store.Info().Registry, "report", "* * * * *", func(time.Time) waybill.Event { panic("boom") })
 			s.relay()

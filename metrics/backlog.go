@@ -32,7 +32,7 @@ type backlog struct {
 	vectors  []*prometheus.GaugeVec // the following ones
 
 	databaseUp, problems, deliveries, ready, oldest, in, done, paused *prometheus.GaugeVec
-	incoming, unplanned                                               *prometheus.GaugeVec
+	incoming, unplanned, openBatches, blockedBatches                  *prometheus.GaugeVec
 	limited, keys, limits                                             *prometheus.GaugeVec
 	schedules, overdue, fired                                         *prometheus.GaugeVec
 	processes, lost, slots, lease, messages, wait                     *prometheus.GaugeVec
@@ -71,6 +71,8 @@ func newBacklog(c *Collector, config Config) *backlog {
 	b.done = gauge("done_per_minute", "Successful deliveries per minute, averaged over up to 5 minutes.", "lane", "receiver")
 	b.paused = gauge("paused", "1 for each pause. An empty receiver means the whole lane.", "lane", "receiver")
 	b.incoming = gauge("incoming_rows", "Rows from SQL that no relay has fired yet: waiting and failed.", "state")
+	b.openBatches = gauge("open_batches", "Batches that haven't ended, including blocked ones.")
+	b.blockedBatches = gauge("blocked_batches", "Open batches whose failed deliveries have to be retried or dismissed.")
 	b.unplanned = gauge("unplanned",
 		"Events for which a subscriber's relay has not created deliveries yet. They count as waiting.",
 		"lane", "receiver")
@@ -163,6 +165,8 @@ func (b *backlog) set(report *ops.Report) {
 	}
 	b.incoming.WithLabelValues("waiting").Set(float64(report.Incoming.Waiting))
 	b.incoming.WithLabelValues("failed").Set(float64(report.Incoming.Failed))
+	b.openBatches.WithLabelValues().Set(float64(report.OpenBatches))
+	b.blockedBatches.WithLabelValues().Set(float64(report.BlockedBatches))
 	b.setReceivers(report)
 	b.setProcesses(report.Processes)
 	isRelay := func(p ops.Process) bool { return p.Kind == "relay" }

@@ -106,3 +106,18 @@ func TestQueriesSelectOneInstallation(t *testing.T) {
 	}
 	promtool(t, both.promTest, other.promTest)
 }
+
+func TestNoMetricsLastsWhileTheJobHasTargets(t *testing.T) {
+	t.Parallel()
+	promtool(t, promTest{Name: "after a day", Interval: "4m", Series: []promSeries{
+		{`waybill_database_up{job="healthy"}`, "1x400"},
+		{`waybill_processes{job="healthy"}`, "1x400"},
+		{`waybill_database_up{job="stopped"}`, "1"},
+		{`up{job="stopped"}`, "1 0x400"},
+		{`waybill_database_up{job="retired"}`, "1"},
+		{`up{job="unrelated"}`, "0x400"},
+	}, Queries: []promQuery{{
+		Expr: `count by (alertname, job) (ALERTS{alertstate="firing"})`, At: "24h20m",
+		Samples: []promSample{{`{alertname="WaybillNoMetrics", job="stopped"}`, 1}},
+	}}})
+}

@@ -64,6 +64,9 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 }
 
 func checkCancel(ctx context.Context, st store.Store, filter store.Filter, action Action) error {
+	if err := read.CheckBatch(ctx, st, filter); err != nil {
+		return err
+	}
 	switch {
 	case filter.Status.Settled() && filter.Status != waybill.Failed:
 		return input.Errorf("%s deliveries cannot be cancelled: only owed and failed ones can", filter.Status)

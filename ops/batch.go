@@ -11,7 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
-	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -19,13 +18,13 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Batch is a group of events, and the event that follows when none of their deliveries is owed.
+// Batch is a group of events, with a completion event that fires when all their deliveries have finished.
 type Batch struct {
 	ID   int64  `json:"id"`
 	Name string `json:"name"`
-	// State is open, ended, cancelling or cancelled. A batch is cancelling until its running deliveries have settled.
+	// State is open, ended, cancelling or cancelled. A batch is cancelling until its running deliveries have finished.
 	State         string `json:"state"`
-	Then          string `json:"then"` // the name of the following event
+	Then          string `json:"then"` // the name of the completion event
 	WaitForFailed bool   `json:"wait_for_failed"`
 	// Receivers lists the receivers whose deliveries count, separated by commas. It is empty if all of them do.
 	Receivers  string `json:"receivers,omitempty"`
@@ -41,7 +40,7 @@ type Batch struct {
 
 	CreatedAt time.Time `json:"created_at"`
 	EndedAt   time.Time `json:"ended_at,omitzero"`
-	FiredID   int64     `json:"fired_id,omitempty"`  // the following event
+	FiredID   int64     `json:"fired_id,omitempty"`  // the completion event
 	WaitsFor  int64     `json:"waits_for,omitempty"` // one of the deliveries that keep the batch open
 	Text      string    `json:"text"`                // what it waits for, or how it has ended
 	Fix       string    `json:"fix,omitempty"`       // the command that helps
@@ -92,6 +91,9 @@ func batchRows(ctx context.Context, st store.Store, filter BatchFilter) (rows []
 	if err := read.CheckLimit(filter.Limit); err != nil {
 		return nil, 0, err
 	}
+	if err := read.CheckBatch(ctx, st, store.Filter{Batch: filter.Parent}); err != nil {
+		return nil, 0, err
+	}
 	limit := cmp.Or(filter.Limit, 100)
 	page := batches.Page{Parent: filter.Parent, Open: filter.Open, After: filter.After, Limit: limit + 1}
 	rows, err = batches.TableOf(st).List(ctx, page)
@@ -104,8 +106,7 @@ func batchRows(ctx context.Context, st store.Store, filter BatchFilter) (rows []
 func findBatch(ctx context.Context, st store.Store, id int64) (batches.Batch, error) {
 	found, err := batches.TableOf(st).List(ctx, batches.Page{ID: id})
 	if len(found) == 0 {
-		missing := input.NotFoundf("there is no batch %d: it may have been pruned; `%s` lists the others", id, command.Batches)
-		return batches.Batch{}, cmp.Or(err, missing)
+		return batches.Batch{}, cmp.Or(err, read.UnknownBatch(id))
 	}
 	return found[0], err
 }
@@ -115,10 +116,10 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	hasEnded, isCancelled := !row.EndedAt.IsZero(), !row.CancelledAt.IsZero()
 	switch {
 	case hasEnded && isCancelled:
-		b.State, b.Text = "cancelled", "no event has followed"
+		b.State, b.Text = "cancelled", "its completion event was not fired"
 		return nil
 	case hasEnded:
-		b.State, b.Text = "ended", fmt.Sprintf("event %d has followed", row.FiredID)
+		b.State, b.Text = "ended", fmt.Sprintf("its completion event was fired as event %d", row.FiredID)
 		return nil
 	case isCancelled:
 		b.State = "cancelling"
@@ -127,7 +128,7 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	}
 	if row.Blocker() == 0 && row.OpenNested > 0 {
 		b.Text = "waits for " + words.Count(row.OpenNested, "nested batch", "nested batches")
-		b.Fix = fmt.Sprint(command.Batches, " ", row.OldestNested)
+		b.Fix = command.ShowBatch(row.OldestNested)
 		return nil
 	}
 	if row.IsDue() {
@@ -156,6 +157,9 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	}
 	example := explained[0]
 	b.WaitsFor, b.Fix = example.ID, example.Fix
+	if row.Owed == 0 {
+		b.Fix = command.RetryBatch(row.ID)
+	}
 	b.Text += fmt.Sprintf(". Delivery %d: %s", example.ID, example.Text)
 	return nil
 }

@@ -28,6 +28,10 @@ func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, erro
 	if err != nil {
 		return nil, err
 	}
+	return withPauses(ctx, st, counts)
+}
+
+func withPauses(ctx context.Context, st store.Store, counts []store.ErrorCount) ([]Cause, error) {
 	now, err := read.OverviewOf(ctx, st)
 	if err != nil {
 		return nil, err
@@ -45,18 +49,7 @@ func countByCause(ctx context.Context, st store.Store, since time.Time) ([]store
 	if err != nil {
 		return nil, err
 	}
-	var causes []store.ErrorCount
-	index := map[causeKey]int{}
-	for _, count := range counts {
-		key := causeKey{count.Receiver, causeOf(count.Error)}
-		i, known := index[key]
-		if !known {
-			index[key] = len(causes)
-			causes = append(causes, count)
-			continue
-		}
-		causes[i] = sumErrors(causes[i], count)
-	}
+	causes, index := mergeByCause(counts)
 	if len(counts) < errorsRead { // then the store's limit on attempts also limits the next step
 		since = time.Time{}
 		for _, count := range counts {
@@ -68,6 +61,22 @@ func countByCause(ctx context.Context, st store.Store, since time.Time) ([]store
 	}
 	slices.SortStableFunc(causes, func(a, b store.ErrorCount) int { return cmp.Compare(b.Attempts, a.Attempts) })
 	return causes, nil
+}
+
+// mergeByCause also returns the position of each cause.
+func mergeByCause(counts []store.ErrorCount) (causes []store.ErrorCount, index map[causeKey]int) {
+	index = map[causeKey]int{}
+	for _, count := range counts {
+		key := causeKey{count.Receiver, causeOf(count.Error)}
+		i, known := index[key]
+		if !known {
+			index[key] = len(causes)
+			causes = append(causes, count)
+			continue
+		}
+		causes[i] = sumErrors(causes[i], count)
+	}
+	return causes, index
 }
 
 // errorsRead is how many different texts a store returns.

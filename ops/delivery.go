@@ -37,6 +37,9 @@ type DeliveryDetails struct {
 // List returns a page of deliveries, newest first. next is Filter.Before for the next page,
 // or 0 if this is the last one.
 func List(ctx context.Context, st store.Store, filter store.Filter) (page []store.Delivery, next int64, err error) {
+	if err := read.CheckBatch(ctx, st, filter); err != nil {
+		return nil, 0, typed(err)
+	}
 	if err := read.CheckLimit(filter.Limit); err != nil {
 		return nil, 0, typed(err)
 	}
@@ -56,6 +59,9 @@ func List(ctx context.Context, st store.Store, filter store.Filter) (page []stor
 	}
 	read.ShowPlaceholders(page)
 	if err := cmp.Or(read.ShowTasks(ctx, st, page), read.ShowFailureEvents(ctx, st, page)); err != nil {
+		return nil, 0, err
+	}
+	if err := read.ShowBatches(ctx, st, page); err != nil {
 		return nil, 0, err
 	}
 	if len(page) > limit {
@@ -108,6 +114,9 @@ func explain(
 	if err != nil {
 		return nil, err
 	}
+	if err := read.ShowBatches(ctx, st, deliveries); err != nil {
+		return nil, err
+	}
 	return show.Explain(ctx, st, now, event.RecordedAt, deliveries, filter)
 }
 
@@ -130,6 +139,9 @@ type Owed struct {
 // FindOwed returns the matching deliveries that wait or run, by status. It explains why a
 // retry of failed ones has found nothing.
 func FindOwed(ctx context.Context, st store.Store, filter store.Filter) (all []Owed, err error) {
+	if err := read.CheckBatch(ctx, st, filter); err != nil {
+		return nil, typed(err)
+	}
 	for _, status := range []waybill.Status{waybill.Pending, waybill.Queued, waybill.Running} {
 		filter.Status, filter.Limit = status, 1
 		found, err := st.Deliveries(ctx, filter)

@@ -107,10 +107,19 @@ func (d *Done) readRecord(
 			named = delivery.EventID
 		}
 		ids, receiver := record.Filter.IDs, record.Filter.Receiver
-		if (ids == nil || slices.Contains(ids, named)) && (receiver == "" || receiver == delivery.Receiver) {
-			d.By, d.Reason = record.By, record.Reason
-			return true, nil
+		if (ids != nil && !slices.Contains(ids, named)) || (receiver != "" && receiver != delivery.Receiver) {
+			continue
 		}
+		if batch := record.Filter.Batch; batch != 0 && delivery.Batch != 0 && batch != delivery.Batch {
+			// Either the record is about other deliveries, or this one belongs to several batches.
+			if n, err := st.Matching(ctx, store.Filter{IDs: []int64{delivery.ID}, Batch: batch}); err != nil {
+				return false, err
+			} else if n == 0 {
+				continue
+			}
+		}
+		d.By, d.Reason = record.By, record.Reason
+		return true, nil
 	}
 	return false, nil
 }

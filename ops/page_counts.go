@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/storage/port/hint"
 	"github.com/waybill-go/waybill/store"
@@ -25,6 +26,9 @@ const (
 // CountByStatus counts the deliveries that a filter selects with each status. The empty status has their sum.
 // It is plumbing for the commands and the dashboard.
 func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (map[waybill.Status]StatusCount, error) {
+	if err := read.CheckBatch(ctx, st, filter); err != nil {
+		return nil, typed(err)
+	}
 	above, err := lastUncountedID(ctx, st)
 	if err != nil {
 		return nil, typed(err)
@@ -33,7 +37,7 @@ func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (ma
 	sum := StatusCount{Exact: true}
 	for _, status := range Statuses() {
 		var leftOut int64
-		if status == waybill.Succeeded || status == waybill.Cancelled {
+		if filter.Batch == 0 && (status == waybill.Succeeded || status == waybill.Cancelled) { // a batch has an index
 			leftOut = above
 		}
 		bounded := hint.With(ctx, func(h *hint.Hints) {

@@ -31,6 +31,11 @@ type Report struct {
 	// Warnings name what the status leaves out, because the role may not read it or the database lacks it. They
 	// also name a replica of MySQL that accepts writes.
 	Warnings []string `json:"warnings,omitempty"`
+	// Hints suggest changes to your configuration, such as a separate lane. They don't affect OK.
+	Hints []string `json:"hints,omitempty"`
+
+	OpenBatches    int `json:"open_batches,omitempty"`
+	BlockedBatches int `json:"blocked_batches,omitempty"` // open ones whose failures have to be retried or dismissed
 
 	state read.State // for the methods
 	store store.Store
@@ -50,6 +55,7 @@ type Problem struct {
 	Delivery   int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
 	Target     string    `json:"target,omitempty"`      // the key that is paused
 	Event      string    `json:"event,omitempty"`       // the name that no receiver matches
+	Batch      int64     `json:"batch,omitempty"`       // the one that is blocked
 }
 
 // Process is a relay or a worker.
@@ -100,6 +106,8 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 		Pauses: append([]store.Pause{}, state.Pauses...),
 		state:  *state, store: st,
 	}
+	r.Hints = verdict.Hints(state)
+	r.OpenBatches, r.BlockedBatches = problem.CountBatches(state)
 	for _, found := range verdict.Findings {
 		r.Problems = append(r.Problems, problemOf(found))
 	}
@@ -131,7 +139,7 @@ func problemOf(found problem.Finding) Problem {
 	return Problem{
 		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since, Text: text, Fix: fix,
 		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
-		Event: found.Event,
+		Event: found.Event, Batch: found.Batch,
 	}
 }
 

@@ -44,17 +44,25 @@ func TestStatusWithoutTheNewTables(t *testing.T) {
 			equal(t, "owed", report.Owed, int64(2))
 			_, _, err = ops.List(t.Context(), st, store.Filter{Receiver: "cmr"})
 			wantError(t, err, `there is no receiver "cmr"`)
+			page, _, err := ops.List(t.Context(), st, store.Filter{})
+			if err == nil {
+				_, err = ops.Delivery(t.Context(), st, page[0].ID, false)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 			return strings.Join(report.Warnings, "\n")
 		}
 
 		equal(t, "warnings with all rights", warnings(), "")
-		db.Exec("REVOKE ALL ON " + tables + " FROM PUBLIC, " + role)
+		db.Exec("REVOKE ALL ON waybill.batch, waybill.batch_member, " + tables + " FROM PUBLIC, " + role)
 		got := warnings()
 		for _, table := range []string{"incoming", "subscription"} {
 			if !strings.Contains(got, "permission denied for table "+table) {
 				t.Errorf("the warnings do not name the table %s:\n%s", table, got)
 			}
 		}
+		db.Exec("GRANT SELECT ON waybill.batch, waybill.batch_member TO " + role)
 		db.Exec("DROP TABLE " + tables + "; DELETE FROM waybill.version WHERE version = '5'")
 		equal(t, "warnings before the migration", warnings(), "")
 	})

@@ -244,9 +244,8 @@ func (c *concealed) Errors(ctx context.Context, since time.Time) ([]store.ErrorC
 	return all, err
 }
 
-// causes is ops.Errors. It groups the whole texts, so that it reads one payload for each cause.
-func (c *concealed) causes(ctx context.Context, since time.Time) ([]ops.Cause, error) {
-	all, err := ops.Errors(ctx, c.Store, since)
+// causes conceals errors that were grouped by their whole texts, so that it reads only one payload for each cause.
+func (c *concealed) causes(ctx context.Context, all []ops.Cause) []ops.Cause {
 	c.hideRest(all, "Error", "Pause")
 	for i, cause := range all {
 		c.hide(ctx, origin{delivery: store.Filter{IDs: []int64{cause.Delivery}}}, &all[i].Error)
@@ -254,7 +253,7 @@ func (c *concealed) causes(ctx context.Context, since time.Time) ([]ops.Cause, e
 			all[i].Pause = new(c.pause(ctx, *cause.Pause))
 		}
 	}
-	return all, err
+	return all
 }
 
 // wholeError returns the error of a delivery that the user sees as shown.

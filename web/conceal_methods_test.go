@@ -63,6 +63,7 @@ func TestEachMethodWithTextsIsConcealed(t *testing.T) {
 var unconcealedInTables = strings.Fields(
 	"incoming.Lock subscription.Plan missed.Firing missed.RecordUnmatched " + // only relays call these
 		"missed.AddWatches missed.RemoveWatches missed.Advance " + // they only write their argument
+		"batches.Label " + // it only sets the ids of batches
 		"figures.AddPayloadStarts " + // it takes the texts of a wrapped store from its Events
 		"figures.Estimate " + // it takes the errors of a wrapped store from its Counts and Deliveries
 		"schedule.Name missed.Receivers missed.Watches") // they return names of tables and receivers

@@ -97,7 +97,7 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 	former := schedule.Row{Name: "former", Current: schedule.Line{Spec: "@daily", Next: time.Now()}}
 	must(schedule.TableOf(b.store).Write(ctx, former))
 	startBatch(b.t, other, "stuck", marked("targets", "following"))
-	startBatch(b.t, b.store, "waiting", waybill.Event{Name: "done"}, marked("retrying", "retrying"))
+	startBatch(b.t, b.store, "waiting", waybill.Event{Name: "done"}, marked("retrying", "retrying"), marked("failed", "failed"))
 	time.Sleep(6 * time.Minute)
 
 	handler, err := admin.Handler(admin.Config{

@@ -27,7 +27,8 @@ paths:
       summary: Find deliveries, newest first
       description: An id in q, or event:ID, leads to that delivery or event with the status 303.
         Here and in actions, q also takes dedupe_key:KEY and correlation_id:ID. If no event matches, the status is 404,
-        or 400 if a matching incoming row is not fired yet.
+        or 400 if a matching incoming row is not fired yet. batch:ID selects the deliveries of a batch, without those of
+        its nested batches.
       parameters:
         - {$ref: "#/components/parameters/q"}
         - {$ref: "#/components/parameters/receiver"}
@@ -92,9 +93,16 @@ paths:
       summary: The batches with their progress and what they wait for, newest first
       parameters:
         - {name: batch, in: query, description: only the one with this id, schema: {type: integer}}
+        - {name: parent, in: query, description: "only those that are nested in this batch, oldest first", schema: {type: integer}}
         - {name: open, in: query, description: "only those that have not ended, oldest first", schema: {type: boolean}}
         - {name: after, in: query, description: next of the previous page, schema: {type: integer}}
       responses: {"200": {description: At most 50 batches, content: {application/json: {schema: {$ref: "#/components/schemas/web.batchList"}}}}}
+  /api/batch/{id}:
+    parameters: [{$ref: "#/components/parameters/id"}]
+    get:
+      summary: One batch with its nested batches, and its failed deliveries grouped by error
+      description: To list, retry or dismiss those deliveries, pass "status:failed batch:ID" as q.
+      responses: {"200": {description: The batch, content: {application/json: {schema: {$ref: "#/components/schemas/web.batchDetails"}}}}}
   /api/limits:
     get:
       summary: The limits in force, the declared ones, and those that operators have set
@@ -269,7 +277,7 @@ paths:
       summary: Say what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
-      summary: Cancel a batch and its deliveries, so that its event never follows
+      summary: Cancel a batch and its deliveries, so that its completion event never fires
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/limit:
     parameters:
@@ -601,7 +609,7 @@ components:
               failed:
                   type: integer
               fired_id:
-                  description: the following event
+                  description: the completion event
                   type: integer
               fix:
                   description: the command that helps
@@ -613,11 +621,20 @@ components:
                   type: integer
               name:
                   type: string
+              open_nested:
+                  description: how many of the batches that are nested in this one are open
+                  type: integer
               owed:
                   description: These four count the deliveries of the members. They do not change after the end.
                   type: integer
+              parent:
+                  description: the batch that this one is nested in
+                  type: integer
+              receivers:
+                  description: Receivers lists the receivers whose deliveries count, separated by commas. It is empty if all of them do.
+                  type: string
               state:
-                  description: State is open, ended, cancelling or cancelled. A batch is cancelling until its running deliveries have settled.
+                  description: State is open, ended, cancelling or cancelled. A batch is cancelling until its running deliveries have finished.
                   type: string
               succeeded:
                   type: integer
@@ -625,7 +642,7 @@ components:
                   description: what it waits for, or how it has ended
                   type: string
               then:
-                  description: the name of the following event
+                  description: the name of the completion event
                   type: string
               wait_for_failed:
                   type: boolean
@@ -733,6 +750,9 @@ components:
                   description: the next attempt of a pending one
                   type: string
                   format: date-time
+              batch:
+                  description: Batch is set by package ops to the batch that the delivery counts for, or to the newest of several.
+                  type: integer
               blocked_by:
                   description: BlockedBy is the failed delivery that blocks its ordered key. It can be this one.
                   type: integer
@@ -1104,6 +1124,14 @@ components:
               unknown:
                   description: Unknown reports that the minute has no figures, as when no relay ran.
                   type: boolean
+      ops.NestedFailure:
+          type: object
+          required: [batch, failed]
+          properties:
+              batch:
+                  type: integer
+              failed:
+                  type: integer
       ops.Period:
           type: object
           required: [arrived, at, backlog, counted_minutes, failed, failed_attempts, minutes, succeeded]
@@ -1136,6 +1164,9 @@ components:
           type: object
           required: [deliveries, fix, kind, text]
           properties:
+              batch:
+                  description: the one that is blocked
+                  type: integer
               deliveries:
                   description: how many wait or failed because of it
                   type: integer
@@ -1342,6 +1373,9 @@ components:
                   description: the next attempt of a pending one
                   type: string
                   format: date-time
+              batch:
+                  description: Batch is set by package ops to the batch that the delivery counts for, or to the newest of several.
+                  type: integer
               claimed_by:
                   type: string
               due_at:
@@ -1669,6 +1703,9 @@ components:
                   description: the next attempt of a pending one
                   type: string
                   format: date-time
+              batch:
+                  description: Batch is set by package ops to the batch that the delivery counts for, or to the newest of several.
+                  type: integer
               claimed_by:
                   type: string
               due_at:
@@ -1973,6 +2010,9 @@ components:
                   description: the next attempt of a pending one
                   type: string
                   format: date-time
+              batch:
+                  description: Batch is set by package ops to the batch that the delivery counts for, or to the newest of several.
+                  type: integer
               blocked_by:
                   description: BlockedBy is the failed delivery that blocks its ordered key. It can be this one.
                   type: integer
@@ -2142,6 +2182,9 @@ components:
                   description: by the database's clock
                   type: string
                   format: date-time
+              blocked_batches:
+                  description: open ones whose failures have to be retried or dismissed
+                  type: integer
               chart:
                   anyOf:
                       - $ref: '#/components/schemas/web.chart'
@@ -2153,6 +2196,11 @@ components:
                   type: boolean
               failed:
                   type: integer
+              hints:
+                  description: Hints suggest changes to your configuration, such as a separate lane. They don't affect OK.
+                  type: array
+                  items:
+                      type: string
               incoming:
                   $ref: '#/components/schemas/ops.Incoming'
               lanes:
@@ -2178,6 +2226,8 @@ components:
               oldest_owed_seconds:
                   description: since it was due for the first time
                   type: number
+              open_batches:
+                  type: integer
               owed:
                   type: integer
               pauses:
@@ -2244,6 +2294,88 @@ components:
                   type: number
               workers:
                   type: integer
+      web.batchDetails:
+          type: object
+          required: [at, cancelled, created_at, errors, failed, id, members, name, owed, state, still_failed, succeeded, text, then, wait_for_failed]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              cancelled:
+                  type: integer
+              created_at:
+                  type: string
+                  format: date-time
+              ended_at:
+                  type: string
+                  format: date-time
+              errors:
+                  description: the 50 most frequent causes among its newest 10,000 failed deliveries
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Cause'
+              failed:
+                  type: integer
+              fired_id:
+                  description: the completion event
+                  type: integer
+              fix:
+                  description: the command that helps
+                  type: string
+              id:
+                  type: integer
+              members:
+                  description: events
+                  type: integer
+              more_nested:
+                  description: there are more, which BatchFilter.Parent selects
+                  type: boolean
+              name:
+                  type: string
+              nested:
+                  description: the first 20 batches that are directly nested in this one
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Batch'
+              nested_failures:
+                  description: NestedFailures lists the nested batches, at any depth, that still have failed deliveries.
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.NestedFailure'
+              open_nested:
+                  description: how many of the batches that are nested in this one are open
+                  type: integer
+              owed:
+                  description: These four count the deliveries of the members. They do not change after the end.
+                  type: integer
+              parent:
+                  description: the batch that this one is nested in
+                  type: integer
+              receivers:
+                  description: Receivers lists the receivers whose deliveries count, separated by commas. It is empty if all of them do.
+                  type: string
+              retry_warning:
+                  description: RetryWarning names the failure events that have already fired for those deliveries.
+                  type: string
+              state:
+                  description: State is open, ended, cancelling or cancelled. A batch is cancelling until its running deliveries have finished.
+                  type: string
+              still_failed:
+                  description: StillFailed counts the failed deliveries that nobody has retried or dismissed. Unlike Failed, it keeps changing after the batch has ended. It doesn't include those of nested batches.
+                  type: integer
+              succeeded:
+                  type: integer
+              text:
+                  description: what it waits for, or how it has ended
+                  type: string
+              then:
+                  description: the name of the completion event
+                  type: string
+              wait_for_failed:
+                  type: boolean
+              waits_for:
+                  description: one of the deliveries that keep the batch open
+                  type: integer
       web.batchList:
           type: object
           required: [at, batches, open]
@@ -2261,6 +2393,9 @@ components:
               open:
                   description: only those that have not ended are listed, oldest first
                   type: boolean
+              parent:
+                  description: only those that are nested in this batch are listed, oldest first
+                  type: integer
       web.chart:
           type: object
           required: [history, range]

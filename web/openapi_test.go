@@ -119,7 +119,8 @@ func TestOpenAPI(t *testing.T) {
 			}
 			form.Set("schedule", "report")
 			if strings.Contains(v.path, "batch") {
-				form.Set("batch", fmt.Sprint(startBatch(b.t, b.store, "march", waybill.Event{Name: "import.done"})))
+				id = startBatch(b.t, b.store, "march", waybill.Event{Name: "import.done"})
+				form.Set("batch", fmt.Sprint(id))
 			}
 			if v.path == "/remove_schedule" {
 				form.Set("schedule", b.formerSchedule(v.method))

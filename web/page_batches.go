@@ -12,8 +12,8 @@ var batchesSection = section{
 	title: "Batches",
 	pages: []view{{
 		path: "/batches", name: "batches", answer: sharingPages(batchPage), back: withoutParameters,
-		accepts: []parameter{batchParam.orEmpty(), openParam.orEmpty(), afterParam.orEmpty()},
-	}},
+		accepts: []parameter{batchParam.orEmpty(), openParam.orEmpty(), parentParam.orEmpty(), afterParam.orEmpty()},
+	}, batchView},
 	actions: []action{{
 		name: "cancel_batch", do: cancelBatch, Title: "Cancel the batch", Single: true, Destroys: true,
 		accepts: []parameter{batchParam.once(), runningParam.option("Also interrupt its deliveries that are running")},
@@ -21,21 +21,28 @@ var batchesSection = section{
 }
 
 var (
-	batchParam = param("batch", parse.ID)
-	openParam  = param("open", parse.Bool)
+	batchParam  = param("batch", parse.ID)
+	parentParam = param("parent", parse.ID)
+	openParam   = param("open", parse.Bool)
 )
 
 // batchList is a page of batches.
 type batchList struct {
+	batchProgress `json:"-"`
+
 	At      time.Time   `json:"at"`
-	Open    bool        `json:"open"` // only those that have not ended are listed, oldest first
+	Open    bool        `json:"open"`             // only those that have not ended are listed, oldest first
+	Parent  int64       `json:"parent,omitempty"` // only those that are nested in this batch are listed, oldest first
 	Batches []ops.Batch `json:"batches"`
 	Next    int64       `json:"next,omitempty"` // after= of the next page
 }
 
 func batchPage(r *request) (_ any, err error) {
-	list := &batchList{Open: openParam.of(r)}
-	filter := ops.BatchFilter{ID: batchParam.of(r), Open: openParam.of(r), After: afterParam.of(r), Limit: pageSize}
+	list := &batchList{Open: openParam.of(r), Parent: parentParam.of(r)}
+	if list.Open && list.Parent != 0 {
+		return nil, refuse("open and parent exclude each other: remove one")
+	}
+	filter := ops.BatchFilter{ID: batchParam.of(r), Open: list.Open, Parent: list.Parent, After: afterParam.of(r), Limit: pageSize}
 	if list.Batches, list.Next, err = ops.Batches(r.Context(), r.Store, filter); err != nil {
 		return nil, err
 	}
@@ -43,9 +50,11 @@ func batchPage(r *request) (_ any, err error) {
 	return list, err
 }
 
-// Settled and Total count the deliveries of a batch, for its progress bar.
-func (batchList) Settled(b ops.Batch) int64 { return b.Succeeded + b.Failed + b.Cancelled }
-func (l batchList) Total(b ops.Batch) int64 { return l.Settled(b) + b.Owed }
+// batchProgress counts the deliveries of a batch, for the pages that show its progress bar.
+type batchProgress struct{}
+
+func (batchProgress) Finished(b ops.Batch) int64 { return b.Succeeded + b.Failed + b.Cancelled }
+func (p batchProgress) Total(b ops.Batch) int64  { return p.Finished(b) + b.Owed }
 
 func cancelBatch(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	if batchParam.of(r) == 0 {

@@ -1,8 +1,11 @@
 package web
 
 import (
+	"fmt"
+
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 // The text of a dry run says "would", because it must not read like a result.
@@ -26,4 +29,13 @@ func subject(a ops.Action, n int, adjective, to string) string {
 		to = " to " + ops.ReceiverName(to)
 	}
 	return counted(a, n, adjective+"delivery"+to, adjective+"deliveries"+to)
+}
+
+// selected is subject for the deliveries of a filter.
+func selected(a ops.Action, n int, filter store.Filter) string {
+	text := subject(a, n, "", filter.Receiver)
+	if filter.Batch != 0 {
+		return fmt.Sprintf("in batch %d, %s", filter.Batch, text)
+	}
+	return text
 }

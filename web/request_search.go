@@ -17,7 +17,7 @@ import (
 )
 
 var (
-	otherWords  = []string{"receiver:", "target:", "event:", "type:", "error:", "dedupe_key:", "correlation_id:", "since:1h"}
+	otherWords  = []string{"receiver:", "target:", "event:", "type:", "error:", "batch:", "dedupe_key:", "correlation_id:", "since:1h"}
 	searchNames = []string{"status", "receiver", "target", "event", "type", "error", "dedupe_key", "correlation_id", "since"}
 )
 
@@ -102,7 +102,9 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		case name == "queue":
 			name, value = "receiver", stored.AsynqOutbox(value)
 		}
-		if !named || !slices.Contains(searchNames, name) { // keys and task types can have a colon too
+		batch, err := parse.ID(value)
+		isBatch := name == "batch" && err == nil && batch > 0            // unlike the task type batch:import
+		if !isBatch && (!named || !slices.Contains(searchNames, name)) { // keys and task types can have a colon too
 			plain = append(plain, word)
 			continue
 		}
@@ -122,6 +124,8 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			q.Receiver = value
 		case "target":
 			q.Target = value
+		case "batch":
+			q.Batch = batch
 		case "type":
 			q.TaskType = value
 		case "event":

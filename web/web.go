@@ -66,7 +66,7 @@ const timeout = 15 * time.Second
 // dashboard is the handler.
 type dashboard struct {
 	Config                  // its Store hides all texts whole, which is cheap: use it to count and to change
-	unconcealed store.Store // the application's store; pages get it only from storeFor
+	unconcealed store.Store // the application's store; a page must conceal any text that it reads from it
 	shared      shared
 	texts       concealedTexts
 

@@ -2,6 +2,7 @@ package asynq_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -72,5 +73,38 @@ func TestTasksAreMembersOfABatchAndFollowIt(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), "remove its TaskID") {
 			b.Errorf("a following task with an id: %v", err)
 		}
+	})
+}
+
+func TestFireReturnsTheEventThatHoldsTheKey(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		b.start()
+		fire := func(key hibiken.Option) (id int64, err error) {
+			b.ok(b.store.Transaction(b.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {
+				id, err = b.outbox.Fire(ctx, port.TxOf(tx), hibiken.NewTask("skip", nil), hibiken.Queue(b.queue), key)
+				return nil
+			}))
+			return id, err
+		}
+		keys := map[error]hibiken.Option{hibiken.ErrTaskIDConflict: hibiken.TaskID("7"), hibiken.ErrDuplicateTask: hibiken.Unique(time.Hour)}
+		holders := map[error]int64{}
+		for conflict, key := range keys {
+			id, err := fire(key)
+			b.ok(err)
+			holders[conflict] = id
+		}
+		check := func(state string) {
+			for conflict, key := range keys {
+				if id, err := fire(key); id != holders[conflict] || !errors.Is(err, conflict) {
+					b.Errorf("%s with %v: got event %d and %v, want event %d and %v", state, key, id, err, holders[conflict], conflict)
+				}
+			}
+		}
+		check("pending")
+		b.ok(b.inspector.UnpauseQueue(b.queue))
+		b.awaitInRedis("7", hibiken.TaskStateArchived)
+		time.Sleep(time.Second)
+		check("archived")
 	})
 }

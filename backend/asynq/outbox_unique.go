@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/store"
 )
 
 // The database has the keys of TaskID and Unique while a recorded task is owed. Redis has those
@@ -58,8 +59,37 @@ func refuseHeld(ctx context.Context, rows taskrows.Store, holder layout.Holder, 
 		if deleted, err := rows.Cancelled(ctx, int64(holder)); deleted || err != nil {
 			return err
 		}
+		return heldByCopy{conflict, int64(holder)}
 	}
 	return conflict
+}
+
+// heldByCopy is the conflict with a recorded task that is archived or retained in Redis.
+type heldByCopy struct {
+	error
+	delivery int64
+}
+
+func (h heldByCopy) Unwrap() error { return h.error }
+
+// eventOfCopy returns the event of a finished delivery, or 0 if it can't be known.
+func (o *Outbox) eventOfCopy(ctx context.Context, tx waybill.Tx, delivery int64) (int64, error) {
+	inTx, db, err := o.port.TablesIn(ctx, tx)
+	if err != nil {
+		return 0, err
+	}
+	if allowed, err := taskrows.MayReadHistory(inTx, db); !allowed {
+		return 0, err
+	}
+	rows, err := o.port.TaskRows(tx)
+	if err != nil {
+		return 0, err
+	}
+	found, err := rows.Deliveries(ctx, store.Filter{IDs: []int64{delivery}})
+	if len(found) == 0 {
+		return 0, err
+	}
+	return found[0].EventID, nil
 }
 
 func isKeyInUse(err error) bool {

@@ -33,9 +33,12 @@ groups:
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-database-answers-and-nothing-is-delivered
 
       # Without these metrics, no other alert works. A job that has vanished is remembered for a day.
+      # After that, the alert keeps itself firing for as long as Prometheus has a target in the job.
       - alert: WaybillNoMetrics
         expr: |
-          group by (job) (last_over_time(waybill_database_up[1d]))
+          group by (job) (
+              last_over_time(waybill_database_up[1d])
+              or last_over_time(ALERTS{alertname="WaybillNoMetrics", alertstate="firing"}[1d]) and on (job) up)
             unless on (job) waybill_processes
             unless on (job) waybill_database_up == 0
           or absent_over_time(waybill_database_up[1d])
@@ -126,6 +129,16 @@ groups:
           description: "{{ $value }} deliveries will wait until it is retried or cancelled. `bridge status` names it."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-key-is-blocked
 
+      - alert: WaybillBatchBlocked
+        expr: max by (job) (waybill_blocked_batches) > 0
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} batches are blocked by failed deliveries"
+          description: Their completion events won't fire until you retry or dismiss the failures. See `bridge status`.
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#a-batch-is-blocked
+
       # A schedule that an operator has paused has another state.
       - alert: WaybillScheduleFailing
         expr: max by (job, schedule) (waybill_schedule_state{state="failing"})
@@ -166,7 +179,7 @@ groups:
       - alert: WaybillProblem
         expr: |
           max by (job, kind, lane, receiver) (waybill_problems{
-            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|unplanned|incoming_late|incoming_failed|schedule_failing|writes_refused|no_standby|row_security"})
+            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|batch_blocked|unplanned|incoming_late|incoming_failed|schedule_failing|writes_refused|no_standby|row_security"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}

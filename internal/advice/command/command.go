@@ -136,6 +136,23 @@ func DismissAll(receiver string) string {
 	return "bridge cancel --status failed" + ReceiverFlag(receiver)
 }
 
+// ShowBatch shows one batch.
+func ShowBatch(id int64) string { return fmt.Sprint(Batches, " ", id) }
+
+// ListBatchFailures lists the failed deliveries of a batch.
+func ListBatchFailures(id int64) string {
+	return fmt.Sprint("bridge list --status failed --batch ", id)
+}
+
+// BatchErrors groups the failed deliveries of a batch by error.
+func BatchErrors(id int64) string { return fmt.Sprint("bridge errors --batch ", id) }
+
+// RetryBatch sends the failed deliveries of a batch again.
+func RetryBatch(id int64) string { return fmt.Sprint("bridge retry --batch ", id) }
+
+// DismissBatch cancels the failed deliveries of a batch.
+func DismissBatch(id int64) string { return fmt.Sprint("bridge cancel --status failed --batch ", id) }
+
 // DeleteIncoming deletes incoming rows.
 func DeleteIncoming(ids []int64) string {
 	return Incoming + " delete " + strings.Trim(fmt.Sprint(ids), "[]")

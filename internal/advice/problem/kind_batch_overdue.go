@@ -20,7 +20,7 @@ var batchOverdueKind = definition{
 	Reads:     dueBatches,
 	Reporters: []reporter{overdueBatches},
 	Unless:    allWritesRefused,
-	Remedy: always("remove the cause, and its event follows within seconds; this lists the open batches:",
+	Remedy: always("once you fix the cause, its completion event fires within seconds; this lists the open batches:",
 		"bridge batches --open"),
 	Buttons: showBatches,
 }

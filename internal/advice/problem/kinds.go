@@ -25,6 +25,7 @@ var kinds = []*definition{
 	&lateKind,
 	&clockKind,
 	&blockedKind,
+	&batchBlockedKind,
 	&limitedKind,
 	&fallbackKind,
 	&failureUnreceivedKind,

@@ -80,6 +80,7 @@ type Finding struct {
 	Since      time.Time
 	Deliveries int64  // how many wait or failed because of it
 	Delivery   int64  // the failed one, if only one key is blocked
+	Batch      int64  // the one that is blocked
 	Target     string // the key that is paused
 	Event      string // the name that no receiver matches
 	RetryNow   bool   // the command ends the wait of pending deliveries

@@ -22,6 +22,9 @@ const ActionEvent = "waybill.action"
 
 // EachDelivery calls visit for all matching deliveries, the newest first. It ignores the filter's limit.
 func EachDelivery(ctx context.Context, st store.Store, filter store.Filter, visit func(store.Delivery)) error {
+	if err := CheckBatch(ctx, st, filter); err != nil {
+		return err
+	}
 	filter.Limit = max(PageSize, len(filter.Events)/4) // each page looks up all these events
 	if filter.Since.IsZero() {
 		filter.Since = time.Unix(0, 0) // without a time, stores can leave out old ones

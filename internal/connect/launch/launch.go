@@ -7,6 +7,7 @@
 package launch
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 )
@@ -82,16 +84,34 @@ func (rs *Relays) Run(ctx context.Context, beside ...func(context.Context) error
 	return group.Wait()
 }
 
+// maxRounds ends Once even if each completion event starts another batch.
+const maxRounds = 100
+
 // Once moves at most limit due rows of each lane (0 is all), one lane after the other. It returns how
 // many of them went to the task queue.
+//
+// Receivers that run in this process can finish a batch. Its completion event can belong to any lane, so Once then goes
+// through the lanes again.
 func (rs *Relays) Once(ctx context.Context, limit int) (enqueued int, err error) {
-	for i, r := range rs.all {
-		moved, err := r.Once(ctx, limit)
-		if slices.Contains(rs.process.Queued, rs.process.Relayed[i]) {
-			enqueued += moved
-		}
-		if err != nil {
-			return enqueued, err
+	ender := batches.NewEnder(rs.process.Store, cmp.Or(rs.process.Logger, slog.Default()))
+	total := make([]int, len(rs.all))
+	for round, again := 0, true; again && round < maxRounds && ctx.Err() == nil; round++ {
+		again = false
+		for i, r := range rs.all {
+			if limit > 0 && total[i] >= limit {
+				continue
+			}
+			moved, err := r.Once(ctx, max(0, limit-total[i]))
+			total[i] += moved
+			if slices.Contains(rs.process.Queued, rs.process.Relayed[i]) {
+				enqueued += moved
+			} else if moved > 0 {
+				fired, _ := ender.EndDue(ctx) // each relay tries the same when it starts, and logs the error
+				again = again || len(fired) > 0
+			}
+			if err != nil {
+				return enqueued, err
+			}
 		}
 	}
 	return enqueued, nil

@@ -97,12 +97,12 @@ func (e *Ender) Once(ctx context.Context) {
 
 // Look is Once for a caller that handles the error.
 func (e *Ender) Look(ctx context.Context) error {
-	_, err := e.endDue(ctx)
+	_, err := e.EndDue(ctx)
 	return err
 }
 
-// endDue ends the batches that can end now, and returns their completion events.
-func (e *Ender) endDue(ctx context.Context) (fired []int64, err error) {
+// EndDue ends the batches that can end now, and returns their completion events.
+func (e *Ender) EndDue(ctx context.Context) (fired []int64, err error) {
 	for again := true; again && err == nil; {
 		var ended []Batch
 		ended, err = e.round(ctx)

@@ -21,7 +21,7 @@ var Plug = plug.Feature{
 		return plug.Service{
 			Run:       e.Run,
 			CreateDue: e.Once,
-			Deliver:   e.endDue,
+			Deliver:   e.EndDue,
 			Notice:    func(_ store.Lane, work port.Work) { e.Notice(plug.Found[Work](work).AnyOpen) },
 		}
 	},

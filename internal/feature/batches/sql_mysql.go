@@ -99,11 +99,11 @@ SELECT b.id, COALESCE(
 		memberships: `
 SELECT event_id, b.id, ` + f.either(receiversSQL, "NULL") + `
   FROM ` + byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id WHERE event_id IN (@events)`,
-		failedOfOpen: `
-SELECT b.id, count(DISTINCT h.id), min(h.ended_at)
+		failing: `
+SELECT b.id, ` + f.either("COALESCE(max(b.parent_id), 0)", "0") + `, count(DISTINCT h.id), min(h.ended_at)
   FROM waybill_history AS h FORCE INDEX (by_failure)
        STRAIGHT_JOIN ` + byEvent + ` ON m.event_id = h.event_id STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
- WHERE is_failed = 1 AND b.ended_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
+ WHERE is_failed = 1 AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
 
 		belongs: func(row, id string) string {
 			return mysqlExists(byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id

@@ -100,11 +100,11 @@ SELECT b.id, COALESCE((
 		memberships: `
 SELECT event_id, b.id, ` + f.either(receiversSQL, "NULL") + `
   FROM waybill.batch_member AS m` + withBatch + ` WHERE event_id = ANY(@events::bigint[])`,
-		failedOfOpen: `
-SELECT b.id, count(*), min(h.ended_at)
+		failing: `
+SELECT b.id, ` + f.either("COALESCE(max(b.parent_id), 0)", "0") + `, count(*), min(h.ended_at)
   FROM waybill.history AS h
  CROSS JOIN LATERAL (SELECT * FROM waybill.batch_member WHERE event_id = h.event_id OFFSET 0) AS m` + withBatch + `
- WHERE outcome = 'failed' AND retried_at IS NULL AND b.ended_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
+ WHERE outcome = 'failed' AND retried_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
 
 		belongs: func(row, id string) string {
 			return `EXISTS (

@@ -84,11 +84,11 @@ SELECT b.id, COALESCE(
 		memberships: `
 SELECT event_id, b.id, ` + receiversSQL + `
   FROM ` + byEvent + ` CROSS JOIN ` + batch + ` ON b.id = batch_id WHERE ` + inEvents,
-		failedOfOpen: `
-SELECT b.id, count(*), min(h.ended_at)
+		failing: `
+SELECT b.id, ` + f.either("COALESCE(max(b.parent_id), 0)", "0") + `, count(*), min(h.ended_at)
   FROM waybill_history AS h INDEXED BY waybill_history_failed
  CROSS JOIN ` + byEvent + ` ON m.event_id = h.event_id CROSS JOIN ` + batch + ` ON b.id = batch_id
- WHERE outcome = 'failed' AND retried_at IS NULL AND b.ended_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
+ WHERE outcome = 'failed' AND retried_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
 
 		// The store's rows have no name, so the statement gives them one before other tables hide their columns.
 		belongs: func(row, id string) string {

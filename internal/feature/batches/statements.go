@@ -38,7 +38,7 @@ type statements struct {
 	// These return the first @limit members of @id @after an event: any, or those with such a delivery.
 	members, owedMembers, failedMembers string
 	memberships                         string // of @events
-	failedOfOpen                        string // each open batch with failed deliveries, their number and the oldest time
+	failing                             string // each batch with failed deliveries: its id, its parent, their number and the oldest time
 
 	// These are conditions for a statement of the store: see Condition.
 	belongs  func(row, id string) string

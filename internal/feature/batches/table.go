@@ -13,7 +13,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -147,35 +146,6 @@ func (table Table) Overdue(ctx context.Context, before time.Time) ([]Batch, erro
 	}
 	due = slices.DeleteFunc(due, isInTime)
 	return due, table.port.Conceal(ctx, due)
-}
-
-// Blocked is an open batch that can't end until someone retries or dismisses its failed deliveries.
-type Blocked struct {
-	ID     int64
-	Name   string
-	Failed int64
-	Since  time.Time // of the oldest failure
-}
-
-// Blocked returns such batches, oldest first, and the number of all open batches. Its time doesn't grow with their members.
-func (table Table) Blocked(ctx context.Context) (blocked []Blocked, allOpen int, err error) {
-	t, err := open(ctx, table.port.Tables())
-	if t.sql == nil {
-		return nil, 0, err
-	}
-	all, err := t.readAll(ctx, t.sql.open)
-	if err != nil || !slices.ContainsFunc(all, Batch.waitsForFailed) {
-		return nil, len(all), err
-	}
-	read := func(r scan.Row, b *Blocked) error { return r.Scan(&b.ID, &b.Failed, scan.Shown(&b.Since)) }
-	failing, err := sqldb.Find(ctx, t.db.Searching(), "look for failed members of batches", read, t.sql.failedOfOpen)
-	for _, one := range failing {
-		if b := withID(all, one.ID); b.waitsForFailed() {
-			one.Name = b.Name
-			blocked = append(blocked, one)
-		}
-	}
-	return blocked, len(all), err
 }
 
 // withID searches batches that are sorted by id. It returns the zero value if there is none with that id.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/feature/batches"
@@ -23,6 +24,19 @@ func (s *Shop) startBatch() {
 func endBatches(s *Shop) { s.must(batches.NewEnder(s.program, quiet).Look(s.t.Context())) }
 
 var _ = register([]Incident{{
+	Kind: problem.BatchBlocked, Cause: "old failures",
+	begin: func(s *Shop) {
+		s.ago(2 * day) // the problem failed has ended by now
+		s.fire(3)
+		s.must(s.program.Transaction(s.t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
+			options := batch.Options{Name: s.Schedule, WaitForFailed: true}
+			_, err := batch.Start(ctx, in, port.TxOf(tx), waybill.Event{Name: "import.done"}, []int64{1, 2}, options)
+			return err
+		}))
+		s.run(failed)
+	},
+	Advice: []Advice{{Command: "cancel --status failed --batch 1"}, {Command: "retry --batch 1", Delivers: 2}},
+}, {
 	Kind: problem.BatchOverdue, Cause: "old relays", setups: ordinary,
 	begin:  (*Shop).startBatch,
 	repair: endBatches,

@@ -1,0 +1,70 @@
+package ops_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// startBatch starts a batch with n new members.
+func (b *storeBundle) startBatch(n int) (id int64) {
+	members := b.fire(n)
+	b.must(b.Transaction(b.Context(), "", func(ctx context.Context, tx any, in store.Store) (err error) {
+		id, err = batch.Start(ctx, in, port.TxOf(tx), waybill.Event{Name: "done"}, members, batch.Options{WaitForFailed: true})
+		return err
+	}))
+	return id
+}
+
+func TestFailuresOfBatches(t *testing.T) {
+	onEachStore(t, func(b *storeBundle) {
+		ctx := b.Context()
+		outer, middle, inner, other := b.startBatch(2), b.startBatch(1), b.startBatch(3), b.startBatch(1)
+		b.db.Exec(`UPDATE #batch SET parent_id = id - 1 WHERE id IN (2, 3)`)
+		b.end("crm", store.Ack{Status: waybill.Failed, Error: "bad row"})
+		b.retries(1, store.Filter{Batch: middle}, ops.Action{By: "ann"})
+
+		details, err := ops.InspectBatch(ctx, b.Store, outer)
+		b.must(err)
+		equal(b, "still failed", details.StillFailed, int64(2))
+		equal(b, "nested failures", details.NestedFailures, []ops.NestedFailure{{Batch: inner, Failed: 3}})
+		causes, err := ops.BatchErrors(ctx, b.Store, inner)
+		b.must(err)
+		equal(b, "groups and their size", []int{len(causes), int(causes[0].Failed)}, []int{1, 3})
+		report, err := ops.Status(ctx, b.Store, nil)
+		b.must(err)
+		equal(b, "open and blocked", []int{report.OpenBatches, report.BlockedBatches}, []int{4, 3})
+
+		b.retries(1, store.Filter{Batch: other}, ops.Action{By: "bob"})
+		page, _, err := ops.List(ctx, b.Store, store.Filter{Batch: other})
+		b.must(err)
+		d, err := ops.Delivery(ctx, b.Store, page[0].ID, false)
+		b.must(err)
+		equal(b, "batch and operator", []any{page[0].Batch, d.Batch, d.Done[0].By}, []any{other, other, "bob"})
+	})
+}
+
+func TestABatchNeverReachesAProgramsOwnStore(t *testing.T) {
+	onEachStore(t, func(b *storeBundle) {
+		ctx, own, filter := b.Context(), foreignStore{hiddenStore{b.Store}}, store.Filter{Batch: b.startBatch(1)}
+		errs := map[string]error{}
+		_, _, errs["List"] = ops.List(ctx, own, filter)
+		_, errs["CountByStatus"] = ops.CountByStatus(ctx, own, filter)
+		_, errs["FindOwed"] = ops.FindOwed(ctx, own, filter)
+		_, errs["Oldest"] = ops.Oldest(ctx, own, filter)
+		_, errs["BatchErrors"] = ops.BatchErrors(ctx, own, filter.Batch)
+		_, errs["Retry"] = ops.Retry(ctx, own, filter, ops.Action{By: "ann"})
+		_, _, errs["Cancel"] = ops.Cancel(ctx, own, filter, ops.Action{By: "ann"})
+		for name, err := range errs {
+			if _, ok := errors.AsType[*ops.NotFoundError](err); !ok {
+				b.Errorf("%s: got %v, want a NotFoundError", name, err)
+			}
+		}
+	})
+}
