@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
 // This file reads what State.findClashes needs from each database's catalog.
@@ -96,8 +98,6 @@ const mysqlCatalogSQL = `
 SELECT CONCAT(IF(table_type = 'VIEW', 'view ', 'table '), table_name, IF(table_comment = 'Waybill', ' *', ' '))
   FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name IN (@names)`
 
-const mysqlColumnsSQL = `SELECT column_name FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = '%s'`
-
 func (m MySQL) readClashes(query Query, state *State) error {
 	wanted := inNamespace(mysqlCreations(), m.named)
 	existing, err := readObjects(query, mysqlCatalogSQL, wanted)
@@ -106,7 +106,7 @@ func (m MySQL) readClashes(query Query, state *State) error {
 	}
 	for name, o := range existing {
 		if o.marked = len(o.columns) > 0 && o.columns[0] == "*"; !o.marked { // a copy can have lost the comment
-			if o.columns, err = query(fmt.Sprintf(mysqlColumnsSQL, name)); err != nil {
+			if o.columns, err = probeColumns(query, name, firstColumns(wanted, name)); err != nil {
 				return err
 			}
 		}
@@ -114,4 +114,17 @@ func (m MySQL) readClashes(query Query, state *State) error {
 	}
 	state.findClashes(wanted, existing, m.named("waybill_version"))
 	return state.checkFirstInstall()
+}
+
+// probeColumns returns the columns, unless MySQL says that the table lacks one. The catalog can't tell us that, because
+// it leaves out the columns for which the user has no grant.
+func probeColumns(query Query, table string, columns []string) ([]string, error) {
+	_, err := query("SELECT 1 FROM " + table + " WHERE `" + strings.Join(columns, "` IS NULL AND `") + "` IS NULL LIMIT 0")
+	switch {
+	case err == nil || sqldb.IsDenied(err):
+		return columns, nil
+	case sqldb.KindOf(err) == sqldb.BadRequest:
+		return nil, nil
+	}
+	return nil, err
 }

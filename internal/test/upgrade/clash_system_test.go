@@ -147,3 +147,21 @@ func TestClashThatAMigrationHasOverlooked(t *testing.T) {
 		b.equal("rows", b.rows("SELECT id FROM new.my_batch"), []string{"7"})
 	})
 }
+
+// MySQL only lists the columns for which a user has a grant, and DELETE applies to no column.
+func TestHiddenColumnsAreNoClash(t *testing.T) {
+	t.Parallel()
+	b := setup(t, "mysql")
+	b.migrate()
+	user, url := services.MySQLUser(t, b.source)
+	b.exec("REVOKE ALL ON * FROM " + user)
+	for table, grant := range map[string]string{
+		"version": "SELECT", "event": "SELECT, INSERT", "delivery": "SELECT, INSERT", "subscription": "SELECT",
+		"incoming": "INSERT (payload)", "schedule": "SELECT (name)", "tally": "DELETE",
+	} {
+		b.exec("ALTER TABLE new." + table + " COMMENT = 'owned by the platform team'")
+		b.exec("GRANT " + grant + " ON new." + table + " TO " + user)
+	}
+	b.options.URL = url
+	b.must(b.openError())
+}
