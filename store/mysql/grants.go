@@ -51,7 +51,7 @@ func (d *database) neededGrants(role ready.Role) map[string][]string {
 	addIf(role.Has(ready.Relay), relayGrants)
 	for _, f := range feature.All {
 		for _, table := range f.PollGrants {
-			addIf(role.Has(ready.Relay), grants{table: "SELECT"})
+			addIf(role.Has(ready.Relay) && d.Knows(table), grants{table: "SELECT"})
 		}
 	}
 	for _, receiver := range d.registry.Receivers("") {

@@ -3,7 +3,6 @@ package schema
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,12 +29,14 @@ func (m MySQL) Statements(from int) (all []string) {
 	return all
 }
 
-var createdTable = regexp.MustCompile(`(?m)^CREATE TABLE IF NOT EXISTS (\w+)`)
-
 // Tables returns the names of all tables of the newest format.
-func (m MySQL) Tables() (names []string) {
-	for _, found := range createdTable.FindAllStringSubmatch(Script(steps("mysql", 0, m.named)), -1) {
-		names = append(names, found[1])
+func (m MySQL) Tables() []string { return m.tablesOf(MySQLNewest()) }
+
+func (m MySQL) tablesOf(format int) (names []string) {
+	for _, c := range mysqlCreations() {
+		if c.kind == "table" && c.format <= format {
+			names = append(names, m.named(c.name))
+		}
 	}
 	return names
 }
@@ -57,24 +58,20 @@ func (m MySQL) Inspect(query Query) (State, error) {
 	if err := cmp.Or(err, state.checkAdopted()); err != nil {
 		return state, err
 	}
-	if err := m.checkTables(query); err != nil {
+	if err := m.checkTables(query, m.tablesOf(state.Format)); err != nil {
 		return state, err
 	}
 	if err := m.checkColumns(&state, query); err != nil {
 		return state, err
 	}
-	state.Repairs, err = m.sequenceRepairs(query)
+	state.Repairs, err = m.sequenceRepairs(query, m.tablesOf(state.Format))
 	return state, err
 }
 
-func (m MySQL) ofTables() string {
-	return `table_schema = DATABASE() AND table_name IN ('` + strings.Join(m.Tables(), "', '") + `')`
-}
-
 // checkTables refuses missing tables, and engines that keep rows after a rollback.
-func (m MySQL) checkTables(query Query) error {
+func (m MySQL) checkTables(query Query, tables []string) error {
 	engines, err := query(`SELECT CONCAT(table_name, ' ', COALESCE(engine, 'view')) FROM information_schema.tables
-		WHERE ` + m.ofTables())
+		WHERE table_schema = DATABASE() AND table_name IN (` + literals(tables) + `)`)
 	if err != nil {
 		return err
 	}
@@ -87,7 +84,7 @@ func (m MySQL) checkTables(query Query) error {
 		}
 		found = append(found, table)
 	}
-	for _, table := range m.Tables() {
+	for _, table := range tables {
 		if slices.Contains(found, table) {
 			continue
 		}
@@ -96,16 +93,16 @@ func (m MySQL) checkTables(query Query) error {
 			found = append(found, table)
 		}
 	}
-	return requireAll(m.Tables(), found)
+	return requireAll(tables, found)
 }
 
 // sequenceRepairs finds counters that TRUNCATE or a copy of the rows has set back. It leaves out a counter if the user
 // may not read all tables with its ids.
-func (m MySQL) sequenceRepairs(query Query) (repairs []Repair, err error) {
+func (m MySQL) sequenceRepairs(query Query, tables []string) (repairs []Repair, err error) {
 	for _, sequence := range sequences {
 		table := m.named("waybill_" + sequence.table)
 		// InnoDB keeps the counter of incoming rows above their ids, and a producer can have chosen the highest possible one.
-		if !slices.Contains(m.Tables(), table) || sequence.table == "incoming" {
+		if !slices.Contains(tables, table) || sequence.table == "incoming" {
 			continue
 		}
 		highestOf := []string{"0"}
