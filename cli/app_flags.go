@@ -296,8 +296,11 @@ func (a *app) cleanValues(cmd *cobra.Command) {
 		written = os.Getenv(variableOf(flag))
 	}
 	a.store = a.storeURL(written)
-	a.backend = legacy.QueueURL(a.log, parse.Unquote(a.backend))
-	a.fallback = legacy.QueueURL(a.log, parse.Unquote(a.fallback))
+	for _, url := range []*string{&a.backend, &a.fallback} {
+		if *url = parse.Unquote(*url); !a.queues.has(*url) {
+			*url = legacy.QueueURL(a.log, *url)
+		}
+	}
 }
 
 // storeURL keeps the line break after the path of an SQLite file that exists under that name.

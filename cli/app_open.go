@@ -134,7 +134,7 @@ func (a *app) openQueue(cmd *cobra.Command) (backend.TaskBackend, error) {
 		return nil, usagef("there is no queue: set --backend or WAYBILL_BACKEND to %s%s",
 			a.queues.examples(), wire.QueueExamples)
 	}
-	if a.fallback != "" && (wire.IsLocal(a.backend) || wire.IsLocal(a.fallback)) {
+	if a.fallback != "" && (a.queues.isLocal(a.backend) || a.queues.isLocal(a.fallback)) {
 		return nil, usagef("local: has no fallback and cannot be one: remove %s", source(cmd, "fallback-backend"))
 	}
 	open := func(flag, url string) (backend.TaskBackend, error) {
@@ -159,7 +159,7 @@ func (a *app) openQueue(cmd *cobra.Command) (backend.TaskBackend, error) {
 // sharedQueue is openQueue for commands that only ask the queue. It returns nil if other
 // processes use none.
 func (a *app) sharedQueue(cmd *cobra.Command) (backend.TaskBackend, error) {
-	if a.backend == "" || wire.IsLocal(a.backend) {
+	if a.backend == "" || a.queues.isLocal(a.backend) {
 		return nil, nil
 	}
 	return a.openQueue(cmd)

@@ -14,7 +14,6 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/connect/admin"
 	"github.com/waybill-go/waybill/internal/connect/launch"
-	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/relay"
@@ -93,7 +92,7 @@ func (a *app) lanes(serves runsLane) (names []string) {
 // run delivers.
 func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Context) error) (err error) {
 	p.log = a.log
-	if len(p.queued) > 0 || wire.IsLocal(a.backend) {
+	if len(p.queued) > 0 || a.queues.isLocal(a.backend) {
 		if p.queue, err = a.openQueue(cmd); err != nil {
 			return err
 		}

@@ -76,7 +76,7 @@ func (a *app) migrate(cmd *cobra.Command, options wire.StoreOptions) error {
 			state.Format, state.Newest)
 	}
 	for _, url := range []string{a.backend, a.fallback} {
-		if !wire.HasTables(url) {
+		if !a.queues.hasTables(url) {
 			continue
 		}
 		changed, err := wire.MigrateQueue(cmd.Context(), a.queueOptions(url))
@@ -102,11 +102,14 @@ func printFormat(cmd *cobra.Command, options wire.StoreOptions) error {
 		return fmt.Errorf("read the format of the store: %w", err)
 	}
 	text := fmt.Sprintf("the tables have format %d, and are up to date", state.Format)
-	if problem := state.Err(); problem != nil {
+	switch problem, clash := state.Err(), state.CheckNames(); {
+	case problem != nil && clash != nil:
+		text = fmt.Sprintf("%v\nthe migration can't finish yet, because %v", problem, clash)
+	case problem != nil:
 		text = problem.Error()
-	} else if clash := state.CheckNames(); clash != nil {
+	case clash != nil:
 		text = fmt.Sprintf("the tables have format %d, and can't be migrated yet, because %v", state.Format, clash)
-	} else if !state.Current() {
+	case !state.Current():
 		text = fmt.Sprintf("the tables have format %d, which works: run `bridge migrate` to get format %d",
 			state.Format, state.Newest)
 	}
@@ -161,7 +164,7 @@ func (a *app) storeSQL(flags stepFlags) (string, error) {
 }
 
 func (a *app) queueSQL(flags stepFlags) (string, error) {
-	urls := slices.DeleteFunc([]string{a.backend, a.fallback}, func(url string) bool { return !wire.HasTables(url) })
+	urls := slices.DeleteFunc([]string{a.backend, a.fallback}, func(url string) bool { return !a.queues.hasTables(url) })
 	switch {
 	case flags.only == riverStep && len(urls) == 0:
 		return wire.RiverSQL("river:")

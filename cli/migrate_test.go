@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"database/sql"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -59,5 +60,36 @@ func TestMigrateStatus(t *testing.T) {
 		if _, err := os.Stat(path); err == nil || !strings.Contains(out, "no tables") {
 			t.Errorf("without a file: %s, and then %v", out, err)
 		}
+	})
+}
+
+func TestMigrateStatusNamesAClash(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		path := filepath.Join(b.folder, "shop.db")
+		b.store = "sqlite:" + path
+		db, err := sql.Open("sqlite", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		exec := func(text string) {
+			if _, err := db.Exec(text); err != nil {
+				t.Fatal(err)
+			}
+		}
+		const clash = "table waybill_batch exists and is not Waybill's"
+		wantClash := func(when string) {
+			if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, clash) {
+				t.Errorf("%s: %s", when, out)
+			}
+		}
+		exec("CREATE TABLE waybill_batch (id INTEGER)")
+		b.fails(1, []string{clash, "choose another namespace"}, "migrate", "--status")
+		exec(b.succeeds("migrate", "--print", "--step", "2").out)
+		wantClash("with older tables")
+		exec("DELETE FROM waybill_schema")
+		wantClash("with tables that also need a repair")
 	})
 }

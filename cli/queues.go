@@ -18,6 +18,7 @@ import (
 )
 
 // Queues has a program's own queues by URL scheme, such as "nats". See docs/backends/own.md.
+// If a built-in queue has the same scheme, yours wins, so a later release of Waybill can't take it over.
 //
 // A function gets the URL of --backend or --fallback-backend, and a logger for the adapter. The URL's secrets are
 // hidden in that log and in the adapter's errors, except where a value shorter than six characters appears on its own.
@@ -55,10 +56,20 @@ func (q Queues) check() error {
 	return nil
 }
 
+func schemeOf(url string) string {
+	scheme, _, _ := strings.Cut(url, ":")
+	return strings.ToLower(scheme)
+}
+
+func (q Queues) has(url string) bool { return q[schemeOf(url)] != nil }
+
+// What package wire knows about a built-in queue doesn't apply to a program's queue with the same scheme.
+func (q Queues) isLocal(url string) bool   { return !q.has(url) && wire.IsLocal(url) }
+func (q Queues) hasTables(url string) bool { return !q.has(url) && wire.HasTables(url) }
+
 // openURL opens a queue of the program or a built-in one.
 func (a *app) openURL(cmd *cobra.Command, url string) (queue backend.TaskBackend, closeQueue func(), err error) {
-	scheme, _, _ := strings.Cut(url, ":")
-	open := a.queues[strings.ToLower(scheme)]
+	open := a.queues[schemeOf(url)]
 	if open == nil {
 		return wire.OpenQueue(cmd.Context(), a.queueOptions(url))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/loopback"
 )
 
 type opener = func(context.Context, string, *slog.Logger) (backend.TaskBackend, error)
@@ -96,10 +97,6 @@ func TestMistakesWithOwnQueues(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		for _, scheme := range strings.Fields("redis rediss redis-cluster valkey amqp amqps river river+postgres local postgres+x") {
-			b.useQueues(Queues{scheme: talkative("")})
-			b.fails(1, []string{"cli.Queues: the scheme " + scheme + " is built in"}, "status")
-		}
 		for _, scheme := range []string{"", "NATS", "nats:", "nats://app:secret@host", "1st", "my queue"} {
 			b.useQueues(Queues{scheme: talkative("")})
 			b.fails(1, []string{"cli.Queues: a scheme is not valid", "as in nats"}, "status")
@@ -126,6 +123,26 @@ func TestStatusMeasuresOwnQueue(t *testing.T) {
 		b.useQueues(Queues{"own": talkative("")})
 		if got := b.succeeds("status", "--backend", "own:").out; !strings.Contains(got, "7 messages waiting") {
 			t.Errorf("the status lacks the depth:\n%s", got)
+		}
+	})
+}
+
+func TestOwnQueueWinsOverABuiltInOne(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		for _, b.backend = range []string{"redis://" + loopback.Closed(), "river:?poll_only=true", "local:"} {
+			scheme, _, _ := strings.Cut(b.backend, ":")
+			b.useQueues(Queues{scheme: func(_ context.Context, url string, _ *slog.Logger) (backend.TaskBackend, error) {
+				if url != b.backend {
+					t.Errorf("the queue got the URL %s, want %s", url, b.backend)
+				}
+				return nil, errors.New("our own queue")
+			}})
+			b.fails(1, []string{"our own queue"}, "worker")
+			b.fails(1, []string{"our own queue"}, "relay", "--once")
+			b.succeeds("migrate") // River's tables would need PostgreSQL
+			b.succeeds("migrate", "--print")
 		}
 	})
 }

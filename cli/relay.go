@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/internal/connect/launch"
-	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
@@ -120,7 +119,7 @@ func (f *relayFlags) serves(lane string) bool { return f.allLanes || slices.Cont
 
 func (a *app) relay(cmd *cobra.Command, f *relayFlags) error {
 	runsHere := func(lane string, options waybill.LaneOptions) bool {
-		return f.serves(lane) && (options.InRelay || wire.IsLocal(a.backend))
+		return f.serves(lane) && (options.InRelay || a.queues.isLocal(a.backend))
 	}
 	if err := a.declareSome(runsHere); err != nil {
 		return err

@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/connect/wire"
 )
 
 func (a *app) runCommand() *cobra.Command {
@@ -40,7 +39,7 @@ workers. With --backend local: no task queue is needed.`,
 			p.relays = a.lanes(all)
 			p.here = p.relays
 			p.queued = a.lanes(func(_ string, options waybill.LaneOptions) bool {
-				return !options.InRelay && !wire.IsLocal(a.backend)
+				return !options.InRelay && !a.queues.isLocal(a.backend)
 			})
 			return stoppedIsSuccess(cmd.Context(), a.deliver(cmd, &p, func(ctx context.Context) error {
 				if p.queue == nil { // all lanes have in_relay: true

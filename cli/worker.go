@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/connect/wire"
 )
 
 func (a *app) workerCommand() *cobra.Command {
@@ -32,7 +31,7 @@ workers run those deliveries again.`,
 			if err := p.check(); err != nil {
 				return err
 			}
-			if wire.IsLocal(a.backend) {
+			if a.queues.isLocal(a.backend) {
 				return usagef("%s is local:, a queue inside one process: use 'bridge run', which needs no worker",
 					source(cmd, "backend"))
 			}

@@ -3,30 +3,24 @@ package wire
 import (
 	"context"
 	"errors"
-	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 var (
 	validScheme = regexp.MustCompile(`^[a-z][a-z0-9+.-]*$`)
-	takenScheme = regexp.MustCompile(`^(local|amqps?|sqlite|(river|postgres|postgresql)(\+.*)?)$`)
 	// Package url cannot split a list of hosts. The groups are the login and the options.
 	urlSecrets = regexp.MustCompile(`(?s)^[^:]*:?/*(?:(.*)@)?[^?]*\??(.*)$`)
 )
 
 // CheckScheme returns an error unless a program can use the scheme for a queue of its own.
 func CheckScheme(scheme string) error {
-	switch {
-	case !validScheme.MatchString(scheme):
+	if !validScheme.MatchString(scheme) {
 		return errors.New("a scheme is not valid: use lower-case letters, digits and + . -, without ://, as in nats")
-	case takenScheme.MatchString(scheme) || redisconn.IsURL(scheme+":"):
-		return fmt.Errorf("the scheme %s is built in: choose another one", scheme)
 	}
 	return nil
 }
