@@ -52,6 +52,7 @@ type Problem struct {
 	Fix        string    `json:"fix"`                   // the command that helps
 	Deliveries int64     `json:"deliveries"`            // how many wait or failed because of it
 	RetryNow   bool      `json:"-"`                     // Fix ends the wait of pending deliveries
+	Down       bool      `json:"-"`                     // nothing succeeds, so a pause would hold up no working deliveries
 	Delivery   int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
 	Target     string    `json:"target,omitempty"`      // the key that is paused
 	Event      string    `json:"event,omitempty"`       // the name that no receiver matches
@@ -139,7 +140,7 @@ func problemOf(found problem.Finding) Problem {
 	return Problem{
 		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since, Text: text, Fix: fix,
 		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
-		Event: found.Event, Batch: found.Batch,
+		Event: found.Event, Down: found.Down, Batch: found.Batch,
 	}
 }
 

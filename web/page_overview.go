@@ -221,7 +221,7 @@ type Button struct{ Text, Path string }
 // remedies returns the buttons of a problem that a role may use. The table of package problem has them.
 func remedies(p ops.Problem, role Role) (all []Button) {
 	found := problem.Finding{
-		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since,
+		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since, Down: p.Down,
 		Deliveries: p.Deliveries, Delivery: p.Delivery, RetryNow: p.RetryNow, Target: p.Target, Event: p.Event,
 		Batch: p.Batch,
 	}

@@ -101,6 +101,9 @@ func compareWithStatus(t *testing.T, st store.Store, wanted ...string) {
 				if !strings.Contains(withoutTimes(html.UnescapeString(page.body)), withoutTimes(problem.Fix)) {
 					t.Errorf("%+v doesn't see the command %s", user, problem.Fix)
 				}
+				if problem.Kind == "failing" && role >= Operate && strings.Contains(problem.Text, "has been down") {
+					b.shows(page, http.StatusOK, "Pause "+ops.ReceiverName(problem.Receiver))
+				}
 				for _, button := range remedies(problem, role) {
 					b.shows(page, http.StatusOK, button.Text)
 				}
