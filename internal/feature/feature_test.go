@@ -1,6 +1,7 @@
 package feature_test
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -98,6 +99,22 @@ func TestFeaturesOwnTheirTables(t *testing.T) {
 				if found[1] != allowed[filepath.Base(file)] {
 					t.Errorf("%s uses the table %s: move the statement to the package of its feature", file, found[1])
 				}
+			}
+		}
+	}
+}
+
+// The compiler accepts a command or a tab that nothing uses.
+func TestEveryCommandAndTabIsRegistered(t *testing.T) {
+	for list, declaration := range map[string]string{
+		"cli/cli.go":   `(?m)^func (?:\(a \*app\) )?([a-z]\w*Command)\(\) \*cobra\.Command`,
+		"web/pages.go": `(?m)^var (\w+) = section\{`,
+	} {
+		all := strings.Join(slices.Collect(maps.Values(sources(t, "../../"+filepath.Dir(list)+"/*.go"))), "")
+		all = regexp.MustCompile(`(?m)^//.*`).ReplaceAllString(all, "")
+		for _, found := range regexp.MustCompile(declaration).FindAllStringSubmatch(all, -1) {
+			if strings.Count(all, found[1]) == 1 {
+				t.Errorf("add %s to the list in %s", found[1], list)
 			}
 		}
 	}
