@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -61,6 +62,8 @@ func StoreFrom[S any, D Driver](ctx context.Context, rebuild func(D) *S) *S {
 	if st := store.As[*S](ctx); st != nil {
 		return st
 	}
+	// A stub in a program's unit test can embed a nil store, and then its method Info panics.
+	defer panics.Catch(new(error))
 	if driver, ok := find[D](store.From(ctx)); ok {
 		return rebuild(driver)
 	}

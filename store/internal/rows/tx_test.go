@@ -142,10 +142,11 @@ func writeIn(ctx context.Context, st store.Store, tx waybill.Tx) map[string]erro
 		in = st.WithTx(sqlite.TxFrom(waybill.WithTx(ctx, tx)))
 	}
 	errs := map[string]error{}
-	_, errs["Fire"] = st.Fire(ctx, tx, event)
+	var id int64
+	id, errs["Fire"] = st.Fire(ctx, tx, event)
 	_, errs["FireAll"] = in.FireAll(ctx, event)
 	_, errs["Events"] = in.Events(ctx, store.EventFilter{})
-	_, errs["batch.Start"] = batch.Start(ctx, st, tx, event, []int64{1})
+	_, errs["batch.Start"] = batch.Start(ctx, st, tx, event, []int64{max(id, 1)})
 	return errs
 }
 
