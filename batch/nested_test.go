@@ -103,6 +103,18 @@ func TestCancelReachesNestedBatches(t *testing.T) {
 	})
 }
 
+func TestCancelReachesNestedBatchesAfterAnOlderRelayEndedTheOuterOne(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.db.Open(b.gallery())
+		id, ids := b.start(st, album{"outer"}, plain, photo{"x"})
+		run := (&waybill.Delivery{Event: &waybill.Event{ID: ids[0]}}).Context(b.Context(), nil)
+		b.equal("start", startNested(run, st, album{"inner"}, later("y")), nil)
+		b.db.Exec(fmt.Sprint("UPDATE #batch SET cancelled_at = created_at, ended_at = created_at WHERE id = ", id))
+		b.equal("look", batches.NewEnder(st, b.logger).Look(b.Context()), nil)
+		b.equal("state", b.shown(st, id+1).State, "cancelled")
+	})
+}
+
 func TestMemberThatRunsAgainAfterTheEndStartsABatchOfItsOwn(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		st := b.withFolders(b.gallery())

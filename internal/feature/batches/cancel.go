@@ -74,19 +74,24 @@ type sweep struct{ first, next time.Time }
 
 // finishCancels cancels what the cancel of a batch could not see: members and nested batches whose transaction committed
 // just after it, and whatever an interrupted command has left. It takes all open batches.
-func (e *Ender) finishCancels(ctx context.Context, all []Batch) (err error) {
+func (e *Ender) finishCancels(ctx context.Context, t tables, all []Batch) (err error) {
 	maps.DeleteFunc(e.sweeps, func(id int64, _ sweep) bool { return withID(all, id).ID == 0 })
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
 	table := TableOf(e.store)
 	for _, b := range all {
-		if !b.isCancelled() && !withID(all, b.Parent).isCancelled() || time.Now().Before(e.sweeps[b.ID].next) || ctx.Err() != nil {
+		var failed error
+		parent := withID(all, b.Parent)
+		if parent.ID != b.Parent && ctx.Err() == nil { // a relay of 0.8.0 ends a cancelled batch before its nested ones
+			parent, failed = t.readOne(ctx, b.Parent)
+			err = cmp.Or(err, failed)
+		}
+		if !b.isCancelled() && !parent.isCancelled() || time.Now().Before(e.sweeps[b.ID].next) || ctx.Err() != nil {
 			continue
 		}
 		// A search reads all members, so they become rarer while a long run keeps the batch open.
 		first := cmp.Or(e.sweeps[b.ID].first, time.Now())
 		e.sweeps[b.ID] = sweep{first, time.Now().Add(min(time.Since(first)/10, time.Minute))}
-		var failed error
 		if !b.isCancelled() {
 			_, failed = table.Cancel(ctx, b.ID)
 		}

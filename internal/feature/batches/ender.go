@@ -128,7 +128,7 @@ func (e *Ender) round(ctx context.Context) ([]Batch, error) {
 		return nil, err
 	}
 	maps.DeleteFunc(e.retryAt, func(id int64, _ time.Time) bool { return withID(all, id).ID == 0 })
-	upkeepErr := errors.Join(fenceParents(ctx, t, all), e.finishCancels(ctx, all))
+	upkeepErr := errors.Join(fenceParents(ctx, t, all), e.finishCancels(ctx, t, all))
 	due, blockers, err := t.findDue(ctx, all, e.watched)
 	if err != nil {
 		return nil, err
