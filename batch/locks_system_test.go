@@ -3,6 +3,7 @@
 package batch_test
 
 import (
+	"sync"
 	"testing"
 	"time"
 
@@ -65,4 +66,34 @@ func testBusyKey(t *testing.T, b *testBundle) {
 	b.equal("second look", ender.Look(ctx), nil)
 	b.equal("it has waited", time.Since(began) >= 400*time.Millisecond, true)
 	b.equal("state", b.shown(st, id).State, "open")
+}
+
+func TestMembersStartNestedBatchesAtOnce(t *testing.T) { onServers(t, testNestedAtOnce) }
+
+func testNestedAtOnce(t *testing.T, b *testBundle) {
+	const rounds, runs = 25, 8
+	st := b.db.Open(b.gallery())
+	for range rounds {
+		_, ids := b.start(st, album{"outer"}, plain, photo{"x"})
+		run := (&waybill.Delivery{Event: &waybill.Event{ID: ids[0]}}).Context(t.Context(), nil)
+		var running sync.WaitGroup
+		for range runs {
+			running.Go(func() {
+				tx, err := b.db.SQL().BeginTx(run, nil) // at the server's default isolation level
+				if err == nil {
+					defer tx.Rollback()
+					_, err = batch.Start(run, st, waybill.FromSQL(tx), album{"inner"}, nil, batch.Options{Nested: true})
+				}
+				if err == nil {
+					err = tx.Commit()
+				}
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		running.Wait()
+	}
+	b.equal("nested batches", b.db.Count("batch WHERE parent_id IS NOT NULL"), rounds*runs)
+	b.equal("batches that a relay of 0.8.0 would end", b.db.Count(`batch WHERE concat(options, '') NOT LIKE '%"ordered"%'`), 0)
 }

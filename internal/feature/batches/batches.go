@@ -90,19 +90,23 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 	if err != nil {
 		return 0, err
 	}
+	outer, err := c.latest(ctx, current)
+	if err != nil {
+		return 0, err
+	}
 	b := Batch{
 		Name: name, Event: next.Name, WaitForFailed: request.WaitForFailed, Ordered: next.ordered(c.registry),
 		Receivers: withAllKeys(c.registry, request.Receivers),
 	}
 	insert := func(ctx context.Context, tx sqldb.Writer) (_ []Batch, err error) {
-		if b.Parent, err = c.nestIn(ctx, tx, current); err == nil {
+		if b.Parent, err = c.nestIn(ctx, tx, outer); err == nil {
 			b.ID, err = c.insert(ctx, tx, b, next)
 		}
 		return []Batch{b}, err
 	}
 	err = c.explainEnd(ctx, c.addMembers(ctx, request.Members, insert), current)
 	if errors.Is(err, ErrEnded) && !errors.Is(err, ErrCancelled) { // an operator has retried the member after the end
-		current = nil
+		outer = nil
 		err = c.addMembers(ctx, request.Members, insert)
 	}
 	return b.ID, err
@@ -181,22 +185,40 @@ func (c call) explainEnd(ctx context.Context, err error, ids []int64) error {
 	if !errors.Is(err, ErrEnded) {
 		return err
 	}
+	found, readErr := c.latest(ctx, ids)
+	if slices.ContainsFunc(found, Batch.isCancelled) {
+		return waybill.Cancel(waybill.Permanent(ErrCancelled))
+	}
+	return cmp.Or(readErr, err)
+}
+
+// latest reads batches without locking them.
+func (c call) latest(ctx context.Context, ids []int64) (all []Batch, err error) {
 	for _, id := range ids {
 		var found []Batch
 		if err := c.readLatest(ctx, sqldb.Query(&found, scanBatch, c.sql.one, named.Args{"id": id})); err != nil {
-			return err
+			return nil, err
 		}
-		if slices.ContainsFunc(found, Batch.isCancelled) {
-			return waybill.Cancel(waybill.Permanent(ErrCancelled))
-		}
+		all = append(all, found...)
 	}
-	return err
+	return all, nil
 }
 
-// nestIn returns the one of the batches that a new batch belongs to, or 0 if ids is empty.
-func (c call) nestIn(ctx context.Context, tx sqldb.Writer, ids []int64) (parent int64, err error) {
-	if len(ids) == 0 {
+// nestIn returns the one of the outer batches that a new batch belongs to, or 0 if there are none.
+//
+// The fence comes before the shared lock, because in MySQL two transactions that share a row can't change it.
+func (c call) nestIn(ctx context.Context, tx sqldb.Writer, outer []Batch) (parent int64, err error) {
+	if len(outer) == 0 {
 		return 0, nil
+	}
+	var ids []int64
+	for _, b := range outer {
+		ids = append(ids, b.ID)
+		if b.EndedAt.IsZero() && !b.isCancelled() {
+			if err := c.fence(ctx, tx, b); err != nil {
+				return 0, err
+			}
+		}
 	}
 	open, err := c.share(ctx, tx, ids)
 	switch {
@@ -206,7 +228,7 @@ func (c call) nestIn(ctx context.Context, tx sqldb.Writer, ids []int64) (parent 
 		return 0, waybill.Permanent(fmt.Errorf("a batch can only be nested in one other, and the running delivery belongs "+
 			"to batches %d and %d: fire a separate event for each of them", open[0].ID, open[1].ID))
 	}
-	return open[0].ID, c.fence(ctx, tx, open[0])
+	return open[0].ID, nil
 }
 
 func (c call) insert(ctx context.Context, tx sqldb.Writer, b Batch, next following) (int64, error) {

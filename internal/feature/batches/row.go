@@ -85,7 +85,8 @@ func (b Batch) optionsText() string {
 
 // fence keeps the relays of 0.8.0 away from a batch that they would end too early or with the wrong result. They don't
 // read the newer columns, but they do leave a batch alone if it lists an ordered receiver that they don't declare.
-// It skips a locked row, because waiting could deadlock the program. The Ender then does it later.
+// PostgreSQL skips a locked row, and the Ender then does it later. MySQL waits, because under REPEATABLE READ a skip locks
+// the gap after the row, which is where the nested batches go.
 func (t tables) fence(ctx context.Context, tx sqldb.Writer, b Batch) error {
 	if b.fenced {
 		return nil

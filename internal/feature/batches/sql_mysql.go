@@ -119,7 +119,7 @@ UPDATE waybill_batch
        succeeded = @succeeded, failed = @failed, cancelled = @cancelled
  WHERE id = @id`,
 		setState:   mysqlSelection(byID, `ended_at IS NULL`, sqldb.SkipLocked).Change(update + `state = @state` + locked),
-		setOptions: mysqlSelection(byID, `true`, sqldb.SkipLocked).Change(update + `options = @options` + locked),
+		setOptions: mysqlSelection(byID, `true`, sqldb.AwaitLocked).Change(update + `options = @options` + locked),
 		cancel: mysqlSelection(byID, `ended_at IS NULL`, sqldb.AwaitLocked).Change(
 			update + `cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL, session_id = @writer` + locked),
 

@@ -46,7 +46,7 @@ type statements struct {
 
 	end        string          // @id; sets @fired and the totals @members, @succeeded, @failed and @cancelled
 	setState   sqldb.Operation // @id, @state; skips a locked row
-	setOptions sqldb.Operation // @id, @options; skips a locked row
+	setOptions sqldb.Operation // @id, @options; skips a locked row, except in MySQL
 	cancel     sqldb.Operation // @id; returns it if it is open
 
 	neededAmong   string          // those of @events that a prune must keep
