@@ -155,6 +155,22 @@ func TestStartRefusesABatchThatWouldWaitForNothing(t *testing.T) {
 	})
 }
 
+func TestStartAcceptsMembersThatWereConsumedAndDeleted(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		reg := b.gallery()
+		reg.SetRetention("photo", 0, waybill.WhenSettled)
+		ctx, st := b.Context(), b.db.Open(reg)
+		ids := must(st.FireAll(ctx, photo{"x"}))(b)
+		b.cancel(st, store.Filter{Events: ids})
+		time.Sleep(2 * time.Second)
+		b.equal("pruned", must(ops.Prune(ctx, st, store.DefaultKeep, 0, byAnn))(b).Events, int64(1))
+		b.equal("start", inTx(ctx, st, func(tx waybill.Tx) error {
+			_, err := batch.Start(ctx, st, tx, album{"a"}, ids)
+			return err
+		}), nil)
+	})
+}
+
 func TestBatchOutlivesItsOrderedReceiver(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		before := b.db.Open(b.orderedAlbums())

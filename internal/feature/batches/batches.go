@@ -280,28 +280,6 @@ func (c call) addMembers(ctx context.Context, members []int64, lock func(context
 	}))
 }
 
-var errNotAnEvent = errors.New("is not the id of an event: pass the ids that Fire has returned")
-
-// checkMembers refuses sorted ids that are evidently something else, such as the ids of photos. It can't demand that
-// every event exists, because a prune may already have deleted one that an earlier transaction fired.
-func (c call) checkMembers(ctx context.Context, members []int64) error {
-	if len(members) == 0 {
-		return nil
-	}
-	if members[0] <= 0 {
-		return fmt.Errorf("%d %w", members[0], errNotAnEvent)
-	}
-	const sample = 100
-	newest := members[len(members)-1]
-	var plausible []bool
-	args := named.Args{"newest": newest, "events": members[max(0, len(members)-sample):]}
-	err := c.readLatest(ctx, sqldb.Query(&plausible, scan.One, c.sql.areEvents, args))
-	if err == nil && !plausible[0] {
-		return fmt.Errorf("%d %w", newest, errNotAnEvent)
-	}
-	return err
-}
-
 func explainDenial(err error) error {
 	if sqldb.IsDenied(err) {
 		return fmt.Errorf("%w: grant the role the permissions of docs/postgres.md or docs/mysql.md", err)
