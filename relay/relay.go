@@ -7,11 +7,12 @@
 //
 // # Source files
 //
-// The files follow a row. lane.go reads the pauses and what is due, window.go decides how many rows may
-// wait in the queue, and claim.go and enqueue.go move them. transaction.go combines these two steps for a
-// queue in the store's database. wait.go decides when to look again. processes.go describes the relay in
-// the process table, and reads the rows of the workers. services.go starts what runs alongside a relay:
-// schedules, incoming rows, the figures for the status, and the deletion of old events.
+// To follow a delivery through the source, start with lane.go, which reads what is due and what is paused. window.go
+// decides how many messages may wait in the queue, and claim.go and enqueue.go send them. If the queue is in the store's
+// database, transaction.go does both in one transaction. wait.go decides when to poll again.
+//
+// processes.go reports the relay in the process table, and reads what the workers have reported. services.go starts
+// the background work, such as firing schedules and deleting old events.
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 // [worker]: https://pkg.go.dev/github.com/waybill-go/waybill/worker

@@ -23,8 +23,8 @@
 //
 // # Source files
 //
-// The files backend_*.go are the queue for Waybill's own messages, and outbox_*.go publish the messages of
-// an application. Both use the connections of connection_*.go.
+// The files backend_*.go implement the Backend, and outbox_*.go the Outbox. They share the connection handling in
+// connection_*.go.
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 package amqp

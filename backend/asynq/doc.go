@@ -20,8 +20,9 @@
 //
 // # Source files
 //
-// The names of the files begin with backend, outbox or inspector. The files legacy_*.go handle what earlier releases
-// have left in Redis. Only package internal/layout has Asynq's Redis keys, scripts and encodings.
+// Each file's name says whether it belongs to the Backend, the Outbox or the Inspector. The files legacy_*.go handle
+// what earlier releases have left in Redis. Everything that depends on Asynq's Redis keys, scripts and encodings is in
+// package internal/layout.
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 package asynq

@@ -11,9 +11,9 @@
 //
 // # Source files
 //
-// Relays and workers use River's tables directly (backend_enqueue.go, backend_consume.go,
-// backend_maintain.go). Before River 0.48, a started client always tries to become the
-// leader and fetches jobs of all kinds. Both would harm the jobs of other programs.
+// Relays and workers query River's tables directly instead of starting a River client (see backend_enqueue.go,
+// backend_consume.go and backend_maintain.go). Before River 0.48, a client always tries to become the leader, and
+// fetches jobs of every kind, both of which would interfere with your own jobs.
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 // [local]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/local

@@ -1,20 +1,22 @@
-// Package mysql keeps events and deliveries in MySQL or MariaDB, alongside the application's tables. Use it if your data
-// is there, because an event must commit in the same transaction as that data. It needs MySQL 8.0.13
-// or MariaDB 10.6.
+// Package mysql keeps events and deliveries in MySQL or MariaDB, next to your application's tables. Use it if your data
+// is there, because an event has to commit in the same transaction as that data. It needs at least MySQL 8.0.13 or
+// MariaDB 10.6.
 //
-// [Migrate] creates the tables, as the command "bridge migrate" does. Then open the store with the DSN of your
-// program, and pass it to [bridge.Run]:
+// First create the tables, with [Migrate] or the command "bridge migrate". Then open the store with your program's DSN,
+// fire events with it, and pass it to [bridge.Run] to have them delivered:
 //
 //	store, err := mysql.Open(ctx, dsn, reg)
 //	_, err = store.Fire(ctx, waybill.FromSQL(tx), OrderPlaced{ID: 7}) // in your *sql.Tx
 //
-// The store has its own connections. Your transactions keep their pool, their settings and their isolation level.
-// Read docs/mysql.md before you go to production: it covers savepoints, grants, connections and limits.
+// The store opens its own connections for its background work, so you don't have to change your pool, its settings or
+// your isolation level. Read docs/mysql.md before you go to production, because savepoints and deadlocks need some care
+// on MySQL. That page also explains which grants and how many connections you need.
 //
 // # Plumbing
 //
-// Applications fire with [Store.Fire], [Store.FireNow] and FireAll, and join a transaction with [Store.WithTx]. Most
-// other methods of [Store], such as Claim, Take and Ack, are exported for relays, workers and package [ops].
+// In an application, you'll use [Store.Fire], [Store.FireNow] and FireAll to fire events, and [Store.WithTx] to work
+// inside your own transaction. Most other methods of [Store], such as Claim, Take and Ack, are only exported for
+// relays, workers and package [ops].
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 // [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops

@@ -1,6 +1,6 @@
 // Package postgres keeps events and deliveries in PostgreSQL, in their own schema next to your application's tables.
 // Use it if your data is in PostgreSQL, because an event has to commit in the same transaction as that data. For
-// SQLite, use package [sqlite].
+// other databases, see packages [mysql] and [sqlite].
 //
 // First create the tables, with [Migrate] or the command "bridge migrate". Then open the store, fire events with it,
 // and pass it to [bridge.Run] to have them delivered:
@@ -18,6 +18,7 @@
 // relays, workers and package [ops].
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
 // [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
 // [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite
 package postgres

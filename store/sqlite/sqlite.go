@@ -1,5 +1,6 @@
 // Package sqlite keeps events and deliveries in an SQLite file, next to your application's tables. Use it if your data
-// is in SQLite, or to try Waybill without a server. If your processes run on several machines, use package [postgres].
+// is in SQLite, or to try Waybill without a server. If your processes run on several machines, use package [postgres]
+// or [mysql].
 //
 // [Open] opens the file and creates the tables. Pass the store to [bridge.Run], and begin your transactions on
 // [Store.DB]. Never open the same file with another SQLite library in the same process, such as mattn/go-sqlite3, or
@@ -18,6 +19,7 @@
 // Most other methods of [Store], such as Claim, Take and Ack, are exported for relays, workers and package [ops].
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
+// [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
 // [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
 // [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
 package sqlite
