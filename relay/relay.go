@@ -8,8 +8,8 @@
 // # Source files
 //
 // To follow a delivery through the source, start with lane.go, which reads what is due and what is paused. window.go
-// decides how many messages may wait in the queue, and claim.go and enqueue.go send them. If the queue is in the store's
-// database, transaction.go does both in one transaction. wait.go decides when to poll again.
+// decides how many messages may wait in the queue, and claim.go and enqueue.go send them. If the queue is in the
+// store's database, transaction.go does both in one transaction. wait.go decides when to poll again.
 //
 // processes.go reports the relay in the process table, and reads what the workers have reported. services.go starts
 // the background work, such as firing schedules and deleting old events.

@@ -56,7 +56,7 @@ type Options struct {
 	Logger *slog.Logger
 	// StandardTimes makes Store.DB write a time.Time as "2026-12-29 09:05:02.01+00:00", like mattn/go-sqlite3 and
 	// glebarez/sqlite. Set it in new programs. Otherwise a time is written as by its method String, for which SQLite's
-	// date functions return null. Both formats are read. docs/sqlite.md shows how to convert stored rows.
+	// date functions return null. Both formats are read. docs/sqlite-details.md shows how to convert old rows.
 	StandardTimes bool
 }
 

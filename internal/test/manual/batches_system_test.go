@@ -135,8 +135,11 @@ func testAlbum(t *testing.T, pool *pgxpool.Pool) {
 
 func TestBatchesPage(t *testing.T) {
 	t.Parallel()
-	for _, heading := range []string{"Batches", "Find out", "Show the progress", "Nest batches", "Fill a large", "Test a batch"} {
+	for _, heading := range []string{"Batches", "Find out", "Show the progress", "Test a batch"} {
 		checkExample(t, "batches_system_test.go", "batches.md", "# "+heading)
+	}
+	for _, heading := range []string{"Nest batches", "Fill a large"} {
+		checkExample(t, "batches_system_test.go", "large-batches.md", "# "+heading)
 	}
 	ctx, pool := t.Context(), stores.Postgres(t).Pool
 	t.Run("album", func(t *testing.T) { testAlbum(t, pool) })

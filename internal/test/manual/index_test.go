@@ -42,7 +42,7 @@ func TestLinksOfEarlierReleases(t *testing.T) {
 	all := pages(t)
 	for path, headings := range map[string][]string{
 		"backends/asynq.md": nil, "mysql.md": nil, "sqlite.md": nil, "operations.md": nil,
-		"operate/clusters.md": nil, "operate/postgres.md": nil, "operate/upgrade.md": nil,
+		"operate/clusters.md": nil, "operate/monitor.md": nil, "operate/postgres.md": nil, "operate/upgrade.md": nil,
 		"operate/runbook.md": {
 			"a-destination-is-down", "a-key-is-blocked", "a-relay-is-too-old", "a-schedule-does-not-fire",
 			"events-of-other-programs-do-not-arrive", "messages-wait-for-nearly-their-lease",

@@ -113,7 +113,7 @@ func consumeLane(ctx context.Context, channel *amqp091.Channel, w *worker.Worker
 	return nil
 }
 
-const ownPage = "backends/own.md"
+const ownPage, consumerPage = "backends/own.md", "backends/consumer.md"
 
 var silent = slog.New(slog.DiscardHandler)
 
@@ -241,7 +241,7 @@ func (b *consumerBundle) awaitEmptyQueue() {
 
 func TestDeliverInOwnConsumer(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "own_worker_system_test.go", ownPage, "## Run receivers in your consumer")
+	checkExample(t, "own_worker_system_test.go", consumerPage, "## Create the worker")
 	for heading, use := range map[string]func(*consumerBundle){
 		"In an Asynq server":     (*consumerBundle).useAsynq,
 		"In a River client":      (*consumerBundle).useRiver,
@@ -249,7 +249,7 @@ func TestDeliverInOwnConsumer(t *testing.T) {
 	} {
 		t.Run(heading, func(t *testing.T) {
 			t.Parallel()
-			checkExample(t, "own_worker_system_test.go", ownPage, "### "+heading)
+			checkExample(t, "own_worker_system_test.go", consumerPage, "## "+heading)
 			pool, err := pgxpool.New(t.Context(), services.Postgres(t)+"&pool_max_conns=10")
 			b := &consumerBundle{T: t, pool: pool}
 			b.must(err)

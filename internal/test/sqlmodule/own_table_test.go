@@ -65,7 +65,7 @@ func moveOldRows(ctx context.Context, pool *pgxpool.Pool, outbox *waybillamqp.Ou
 // asPublisher is a variable that makes TestReplaceOwnTable run the Outbox, in a second process.
 const asPublisher = "WAYBILL_TEST_AS_PUBLISHER"
 
-// TestReplaceOwnTable follows the steps of docs/from-rabbitmq.md, and counts the tables and connections.
+// TestReplaceOwnTable follows the steps of docs/rabbitmq-outbox.md, and counts the tables and connections.
 func TestReplaceOwnTable(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -172,7 +172,8 @@ func TestReplaceOwnTable(t *testing.T) {
 // ownTableSection returns the section of the page, and fails unless this file has its Go blocks.
 func ownTableSection(t *testing.T) string {
 	t.Helper()
-	_, section, _ := strings.Cut(string(must(os.ReadFile("../../../docs/from-rabbitmq.md"))), "## Replace your own outbox table")
+	page := string(must(os.ReadFile("../../../docs/rabbitmq-outbox.md")))
+	_, section, _ := strings.Cut(page, "## Replace your own outbox table")
 	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 2 {
