@@ -316,7 +316,7 @@ func TestOnlyARelayThatKnowsTheOrderEndsTheBatch(t *testing.T) {
 		waybill.On(stranger, "resize", b.resize, waybill.Options{Lane: "photos"})
 		b.run(b.db.Open(stranger))
 		time.Sleep(3 * time.Minute)
-		b.contains(b.problem(st), "batch 1 has been due", "declares publish")
+		b.contains(b.problem(st), "batch 1 should have finished", "declares publish")
 		b.equal("the cancelled batch", b.shown(st, cancelled).State, "cancelled")
 		b.run(st)
 		b.after(2*time.Second, "a 0/0/0")
@@ -371,7 +371,7 @@ func TestOneFaultyEventHarmsOnlyItsBatch(t *testing.T) {
 		time.Sleep(25 * time.Second)
 		b.log.Want(b, 2, "batch not ended")
 		b.db.Advance(2 * time.Minute)
-		b.contains(b.problem(st), "batch 2 has been due to end since", "1 more is overdue", "no_such_album")
+		b.contains(b.problem(st), "batch 2 should have finished at", "1 other batch is overdue", "no_such_album")
 
 		b.db.Exec(stores.Pick(b.db, map[string]string{
 			"postgres": `ALTER TABLE #event DROP CONSTRAINT no_such_album`, "sqlite": `DROP TRIGGER refuse`,

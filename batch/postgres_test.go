@@ -178,7 +178,7 @@ func TestDeliveriesContinueWithoutTheGrantForBatches(t *testing.T) {
 		b.start(owner, album{"a"}, plain, photo{"x"})
 		b.after(10 * time.Second)
 		b.db.Advance(2 * time.Minute)
-		b.contains(b.problem(owner), "may read their tables")
+		b.contains(b.problem(owner), "permission to read the batch tables")
 
 		b.db.Exec("GRANT ALL ON shop.batch TO " + role)
 		b.after(3*time.Second, "a 1/0/0")

@@ -67,7 +67,7 @@ $ bridge cancel --event 1
 cancelled: 1
 $ bridge cancel 1 2 4 99
 cancelled: 2
-bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has settled
+bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has finished
 exit status 1
 $ bridge cancel 1 2
 cancelled: 0
@@ -108,7 +108,7 @@ replayed: 3
 $ bridge replay --receiver audit
 replayed: 0
 $ bridge replay --receiver audit 1 99
-bridge: there is no event 99: correct the id; by default, events are deleted 30 days after their last delivery has settled
+bridge: there is no event 99: correct the id; by default, events are deleted 30 days after their last delivery has finished
 exit status 1
 $ bridge replay --receiver audit 1
 replayed: 0
@@ -223,7 +223,7 @@ receiver crm was not paused
 next: bridge retry --now --receiver crm
 $ bridge retry --now 1 99
 retried: 1
-bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has settled
+bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has finished
 exit status 1
 `)
 	})

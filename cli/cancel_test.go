@@ -49,7 +49,7 @@ func TestCommandsSayWhatHappensToARun(t *testing.T) {
 			b.prints("a run that fails or loses its worker is tried again", "cancel", "1")
 			b.prints("is cancelled when its lease ends", "cancel", "1", "--running")
 			if worker == "running" {
-				b.prints("the run has not returned yet", "retry", "1")
+				b.prints("the receiver hasn't returned yet", "retry", "1")
 				b.prints("retried: 0", "retry", "--lost")
 			} else {
 				b.prints("or after `bridge retry --lost`", "retry", "1")

@@ -218,7 +218,7 @@ func TestStatusNamesReadOnlyAndAReplicaInMySQL(t *testing.T) {
 	for _, setting := range settings {
 		m.sql(`SET GLOBAL ` + setting + ` = ON`)
 		found, _ := m.status(m.ordinary, "writes_refused")
-		m.says(found.Text, "because "+setting+" is on", "if the server is a replica, connect to the primary", "turn it off")
+		m.says(found.Text, "because "+setting+" is on", "If this server is a replica, connect to the primary", "turn it off")
 		reads(m.ordinary, setting)
 		m.sql(`SET GLOBAL ` + setting + ` = OFF`)
 	}
@@ -255,7 +255,7 @@ func TestStatusNamesReadOnlyAndAReplicaInMySQL(t *testing.T) {
 	// A replica cannot show whether the primary accepts writes, so nothing advises to promote it.
 	onReplica(`SET GLOBAL read_only = ON`)
 	found, _ := m.status(url, "no_relay")
-	m.says(found.Text, "this server is a standby: processes need the primary")
+	m.says(found.Text, "You are connected to a standby. Relays and workers need the primary")
 	if refused, _ := m.status(url, "writes_refused"); refused.Kind != "" || warns() {
 		t.Errorf("a warning, or the problem %+v", refused)
 	}
@@ -318,9 +318,9 @@ func TestCommandsNameTheConnectionLimitsOfMySQL(t *testing.T) {
 	poll.Until(t, "the administrator's status", func() bool {
 		occupy()
 		printed = m.run("status").out
-		return strings.Contains(printed, "all 20 connections of the database are in use")
+		return strings.Contains(printed, "all 20 of the database's connections are in use")
 	})
-	m.says(printed, "raise max_connections")
+	m.says(printed, "Raise max_connections")
 	exec(`SET GLOBAL max_connections = 100`)
 	m.await(m.ordinary, "pool_full", false)
 }

@@ -17,7 +17,7 @@ func TestDismissMissedEvents(t *testing.T) {
 		b.succeeds("fire", "order.placed", "--payload", "{}", "--receivers", b.file("other.yaml", oneReceiver))
 		b.succeeds("relay", "--once", "--all-lanes", "--receivers", declared)
 
-		b.outputHas("status", "audit got no delivery for 1 event", "set Subscribe", "bridge replay --receiver audit")
+		b.outputHas("status", "audit missed 1 event", "set Subscribe", "bridge replay --receiver audit")
 		b.fails(2, []string{"name the kind of problem: missed,"}, "dismiss", "late")
 		b.outputHas("dismiss missed --dry-run", "would be dismissed: 1")
 		b.outputHas("dismiss unordered", "dismissed: 0")

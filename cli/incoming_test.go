@@ -35,7 +35,7 @@ func TestIncomingRows(t *testing.T) {
 		b.succeeds("relay", "--once", "--all-lanes")
 		b.receivers = ""
 
-		b.outputHas("status", "2 incoming rows cannot be fired", "bridge incoming --failed")
+		b.outputHas("status", "2 incoming rows can't be fired", "bridge incoming --failed")
 		if out := b.outputHas("incoming --failed", `2 "a`, "3 bad", "JSON"); strings.ContainsAny(out, "\x1b") {
 			t.Errorf("the list has a control character: %q", out)
 		}

@@ -40,11 +40,11 @@ func TestLimit(t *testing.T) {
 		_, stop := b.start("run", "--backend", "local:")
 		poll.Until(t, "the status names the limit", func() bool {
 			status := b.succeeds("status").out
-			return strings.Contains(status, "mail: 2 deliveries are waiting for the rate of 1/h, set by ") && strings.Contains(status, "more workers do not help")
+			return strings.Contains(status, "mail: 2 deliveries are waiting for the rate limit of 1/h, set by ") && strings.Contains(status, "more workers do not help")
 		})
 		stop()
-		b.says(b.succeeds("running").out, "2 deliveries are waiting for the rate of 1/h, set by ")
-		b.says(b.run("size", "--live", "--lane", "mail").err, "mail: 2 deliveries are waiting for the rate of 1/h", "more workers do not help")
+		b.says(b.succeeds("running").out, "2 deliveries are waiting for the rate limit of 1/h, set by ")
+		b.says(b.run("size", "--live", "--lane", "mail").err, "mail: 2 deliveries are waiting for the rate limit of 1/h", "more workers do not help")
 		b.says(b.succeeds("show", "--payload", "action=limit").out, `"reason": "a test"`, `"receiver": "mail"`)
 		b.says(b.succeeds("limit", "mail", "--rate", "None").out, "there is no limit for all deliveries of mail", "rate none, by ")
 		b.says(b.succeeds("limit", "mail", "--reset", "--json").out, `[ { "receiver": "mail", "scope": "receiver", "in_force": {}, "declared": {}, "set": null } ]`)

@@ -57,7 +57,7 @@ $ bridge list --event order.plcaed
 bridge: no receiver and no new event has the name "order.plcaed": correct it, or search with since for older events; known names: order.placed
 exit status 1
 $ bridge list --event 99
-bridge: there is no event 99: correct the id; by default, events are deleted 30 days after their last delivery has settled
+bridge: there is no event 99: correct the id; by default, events are deleted 30 days after their last delivery has finished
 exit status 1
 $ bridge list --event order.placed --status running
 no deliveries

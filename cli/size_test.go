@@ -181,7 +181,7 @@ func TestSizeLiveSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 		b.fire(3)
 		b.succeeds("relay", "--once")
 		out := b.succeeds("size", "--live", "--slots", "2", "--run", "1s").out
-		if !strings.HasPrefix(out, "a: 2 deliveries are waiting for the rate of 1/h") {
+		if !strings.HasPrefix(out, "a: 2 deliveries are waiting for the rate limit of 1/h") {
 			t.Errorf("the answer is:\n%s", out)
 		}
 	})

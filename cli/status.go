@@ -29,16 +29,17 @@ func (a *app) statusCommand() *cobra.Command {
 	var check, watch bool
 	cmd := a.look(&cobra.Command{
 		Use:   "status",
-		Short: "Show the problems, their remedies and all receivers",
-		Long: `Say what is wrong and which command helps, and show all receivers.
+		Short: "Show what is wrong, how to fix it, and each receiver's backlog",
+		Long: `Show what is wrong and how to fix it, followed by the backlog of each receiver.
 
-The first line is OK or the number of problems. The table has a row for each receiver, and
-below an Asynq queue a row for each task type.
-IN/MIN and DONE/MIN are the deliveries that arrived and that succeeded, on average over up
-to 5 minutes. DONE IN is when nothing will wait at the present rates, or why that is unknown.
-In a large backlog, a number with ~ is an estimate.
+The first line says OK, or how many problems there are. The table has one row for each
+receiver. An Asynq queue also gets a row for each of its task types.
 
-With --check the exit status is 3 if there is a problem.`,
+IN/MIN and DONE/MIN are how many deliveries arrived and succeeded per minute, averaged over
+up to 5 minutes. DONE IN is how long the backlog will take to clear at those rates, or the
+reason why there is no forecast. In a large backlog, numbers marked with ~ are estimates.
+
+For scripts and monitoring, --check exits with status 3 if there is a problem.`,
 		Example: `  bridge status
   bridge status --check --json
   bridge status --watch`,
@@ -68,7 +69,7 @@ With --check the exit status is 3 if there is a problem.`,
 		return nil
 	})
 	cmd.Flags().BoolVar(&check, "check", false, "exit with status 3 if there is a problem")
-	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every 5 seconds, until SIGINT")
+	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every 5 seconds until you press Ctrl-C")
 	return cmd
 }
 
@@ -263,10 +264,10 @@ func footer(report *ops.Report) string {
 	if len(digests) == 1 {
 		parts[0] += ", same receivers (" + printable(digests[0]) + ")"
 	} else if len(digests) > 1 {
-		parts[0] += fmt.Sprintf(", %d sets of receivers", len(digests))
+		parts[0] += fmt.Sprintf(", %d different sets of receivers", len(digests))
 	}
 	if lost > 0 { // their runs can restart too soon to be a problem
-		parts = append(parts, plural(lost, "worker", "workers")+" killed or cut off in the last hour")
+		parts = append(parts, plural(lost, "worker", "workers")+" killed or disconnected in the last hour")
 	}
 	if slots > 0 {
 		parts = append(parts, fmt.Sprintf("%s, %d busy", plural(slots, "slot", "slots"), min(busy, int64(slots))))
@@ -276,7 +277,7 @@ func footer(report *ops.Report) string {
 	}
 	database := "database " + ops.Bytes(report.Database.Bytes)
 	if growth := report.Database.Growth; growth > 0 {
-		database += ", grows " + ops.Bytes(growth) + " a day"
+		database += ", growing by " + ops.Bytes(growth) + " a day"
 	}
 	return strings.Join(append(parts, database), " · ")
 }
@@ -287,7 +288,7 @@ func queuesText(report *ops.Report) string {
 	asked, waiting := 0, 0
 	for _, lane := range report.Lanes {
 		if lane.QueueError != "" {
-			text := "no answer from the queue of " + printable(lane.Name)
+			text := "no response from the queue of " + printable(lane.Name)
 			saysWhy := func(p ops.Problem) bool { return isKind(p, problem.QueueDown) || isKind(p, problem.Fallback) }
 			if !slices.ContainsFunc(report.Problems, saysWhy) {
 				text += ": " + printable(ops.Brief(lane.QueueError))

@@ -37,7 +37,7 @@ func incident() *ops.Report {
 		At: night,
 		Problems: []ops.Problem{{
 			Kind: "failing", Receiver: "crm.notify", Lane: "crm", Fix: "bridge retry --now --receiver crm.notify",
-			Text: "crm.notify has been down since 06:33: 3,452 attempts failed, none succeeded\n500: \x1b[2J\nwhen it works again, send them at once:",
+			Text: "crm.notify has been down since 06:33: 3,452 attempts failed, none succeeded\n500: \x1b[2J\nOnce the destination is back, retry now:",
 		}},
 		Receivers: []*ops.Receiver{
 			{
@@ -62,7 +62,7 @@ func TestPrintStatus(t *testing.T) {
 
 1. crm.notify has been down since 06:33: 3,452 attempts failed, none succeeded
    "500: \x1b[2J"
-   when it works again, send them at once:
+   Once the destination is back, retry now:
       shop retry --now --receiver crm.notify
 
 receiver mail.receipt is paused until it is resumed, since 05:41:36 UTC by ann@host: maintenance
@@ -71,7 +71,7 @@ RECEIVER      LANE  WAITING  SCHEDULED  RUNNING  RETRYING  FAILED  IN/MIN  DONE/
 crm.notify    crm         0          0        1       121     339      60         0   3 min     down
 mail.receipt  -       5,170          2        0         0       0       -       1.2     1 s    3 min
 
-1 relay, 1 worker, 2 sets of receivers · 20 slots, 1 busy · 1 queue, 7 messages waiting · database 18 MB, grows 2.6 MB a day
+1 relay, 1 worker, 2 different sets of receivers · 20 slots, 1 busy · 1 queue, 7 messages waiting · database 18 MB, growing by 2.6 MB a day
 `
 	var out strings.Builder
 	newApp("shop", waybill.NewRegistry()).printReport(&out, incident())
@@ -158,7 +158,7 @@ func TestStatusWithoutQueue(t *testing.T) {
 		b := setup(t, oneReceiver)
 		for _, queue := range []string{"redis://" + closedPort(t), "river+postgres://ann:secret@" + closedPort(t) + "/app"} {
 			b.backend = queue
-			if got := b.succeeds("status").out; !strings.Contains(got, "no answer from the queue of default: ") || strings.Contains(got, "secret") {
+			if got := b.succeeds("status").out; !strings.Contains(got, "no response from the queue of default: ") || strings.Contains(got, "secret") {
 				t.Errorf("status with %s:\n%s", queue, got)
 			}
 		}
@@ -191,6 +191,6 @@ func TestLimitWarnsOfAnOrderThatRelaysLack(t *testing.T) {
 		if err := st.Heartbeat(t.Context(), relay); err != nil {
 			t.Fatal(err)
 		}
-		b.says(b.succeeds("limit").out, "warning: this program declares order for crm, and no running relay applies that")
+		b.says(b.succeeds("limit").out, "warning: this program declares an order for crm, but none of the running relays do, so the setting has no effect")
 	})
 }

@@ -114,18 +114,18 @@ func problemsOf(t *testing.T, st store.Store) (all []string) {
 
 func TestStatusSaysWhyIncomingRowsWait(t *testing.T) {
 	t.Parallel()
-	const waits = "incoming_late: 2 incoming rows wait, the oldest since 00:00:00\n"
+	const waits = "incoming_late: 2 incoming rows are waiting to be fired, the oldest since 00:00:00\n"
 	for name, c := range map[string]struct {
 		relay *store.QueueState
 		want  string
 	}{
-		"no relay": {nil, "no running relay can fire them\nstart one: $ bridge relay --all-lanes"},
+		"no relay": {nil, "There is no running relay that can fire them.\nStart one: $ bridge relay --all-lanes"},
 		"outbox": {&store.QueueState{Receivers: []string{stored.RabbitMQOutbox}},
-			"no running relay can fire them\nstart one: $ bridge relay --all-lanes"},
-		"old relay": {&store.QueueState{}, "only relays of an older release run, and they do not see these rows: host:1\n" +
-			"upgrade one; this lists the versions: $ bridge processes"},
-		"new relay": {&store.QueueState{Incoming: true}, "relays do not keep up, or cannot fire them\n" +
-			"nothing is lost, and the logs of relays have details; this lists the rows: $ bridge incoming"},
+			"There is no running relay that can fire them.\nStart one: $ bridge relay --all-lanes"},
+		"old relay": {&store.QueueState{}, "All running relays are from an older release that can't see these rows: host:1\n" +
+			"Upgrade at least one of them. To see each process's version: $ bridge processes"},
+		"new relay": {&store.QueueState{Incoming: true}, "The relays either can't keep up or can't fire these rows.\n" +
+			"Nothing is lost. Check the relays' logs for details. To list the rows: $ bridge incoming"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -123,7 +123,7 @@ func TestPausedKeyIsNoProblem(t *testing.T) {
 		p.must(nil, err)
 		shown, err := ops.Delivery(p.Context(), p.tool, first[0].ID, false)
 		p.must(nil, err)
-		if !strings.Contains(shown.Text, "by ann: a move") || shown.Fix != "bridge resume --receiver crm --target a" {
+		if !strings.Contains(shown.Text, "(by ann at 00:01:01 UTC): a move") || shown.Fix != "bridge resume --receiver crm --target a" {
 			t.Errorf("the delivery says %q and %q", shown.Text, shown.Fix)
 		}
 		if _, err := ops.Attempt(p.Context(), p.tool, shown.ID, "", time.Hour, forAMove); !strings.Contains(fmt.Sprint(err), "is not sent") {
@@ -171,10 +171,10 @@ func TestPauseOfAKeySaysWhenItCannotHold(t *testing.T) {
 		p.must(nil, err)
 		report, err := ops.Status(p.Context(), p.tool, nil)
 		p.must(nil, err)
-		if !strings.Contains(effect.Text, "does not hold") || !strings.HasSuffix(effect.Text, "upgrade old:1") {
+		if !strings.Contains(effect.Text, "are ignoring the pause") || !strings.HasSuffix(effect.Text, "upgrade old:1") {
 			t.Errorf("the pause says %q", effect.Text)
 		}
-		if got := fmt.Sprint(report.Problems); !strings.Contains(got, "ignores the pause of key a of crm: old:1") {
+		if got := fmt.Sprint(report.Problems); !strings.Contains(got, "key a of crm is paused, but a relay from an older release is ignoring the pause: old:1") {
 			t.Errorf("the problems are %s", got)
 		}
 	})

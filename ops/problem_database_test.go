@@ -51,7 +51,7 @@ func TestStatusNamesDeliveriesThatAWrongClockHasDated(t *testing.T) {
 		b.db.SetClockOffset(24 * time.Hour)
 		b.fire(2)
 		b.db.SetClockOffset(0)
-		contains(b.T, b.problems("clock"), "deliveries to crm were fired at", "in the future", "$ bridge retry --early --receiver crm --since")
+		contains(b.T, b.problems("clock"), "deliveries to crm are dated in the future", "clock was set back", "$ bridge retry --early --receiver crm --since")
 		if text := b.problems("clock"); strings.Contains(text, "reminder") {
 			b.Errorf("deliveries with a delay would run early: %s", text)
 		}
@@ -92,7 +92,7 @@ func TestStatusNamesAScheduleThatAWrongClockHasStopped(t *testing.T) {
 		b.fireSchedules()
 		b.db.SetClockOffset(0)
 		b.fireSchedules()
-		contains(b.T, b.problems("clock"), "the schedule ann's fires nothing until", "schedule WHERE name = 'ann''s'")
+		contains(b.T, b.problems("clock"), "the schedule ann's won't fire until", "schedule WHERE name = 'ann''s'")
 		if text := b.problems("clock"); strings.Contains(text, "yearly") {
 			b.Errorf("a schedule that misses no time is named: %s", text)
 		}
@@ -109,12 +109,12 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 		b.must(err)
 		equal(b, "at its time", b.problems("schedule_failing"), "")
 		b.db.SetClockOffset(72 * time.Hour)
-		contains(b.T, b.problems("schedule_failing"), "the schedule tick has been due since", "no running relay declares it")
+		contains(b.T, b.problems("schedule_failing"), "the schedule tick was due at", "no running relay declares it")
 
 		relay("without", nil)
 		contains(b.T, b.problems("schedule_failing"), "no running relay declares it", "bridge schedules remove tick")
 		b.every("tick", "@every 10s")
-		contains(b.T, b.problems("schedule_failing"), "the schedule tick has been due since", "no running relay declares it")
+		contains(b.T, b.problems("schedule_failing"), "the schedule tick was due at", "no running relay declares it")
 		b.fireSchedules()
 		equal(b, "after it has fired", b.problems("schedule_failing"), "")
 
@@ -122,7 +122,7 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 		equal(b, "during a deployment", b.problems("schedule_failing"), "")
 		b.db.SetClockOffset(72*time.Hour + 11*time.Minute)
 		relay("without", nil)
-		contains(b.T, b.problems("schedule_failing"), "the schedule new cannot start; 1 more fails", "no running relay declares it")
+		contains(b.T, b.problems("schedule_failing"), "the schedule new cannot start; 1 other schedule is failing too", "no running relay declares it")
 	})
 }
 
@@ -152,8 +152,8 @@ func TestStatusAndLimitsNameAFlowThatNoRelayApplies(t *testing.T) {
 		}))
 		b.db.SetClockOffset(5 * time.Second)
 		want := []string{
-			"this program declares order for ledger, and no running relay applies that",
-			"this program declares limits for mail, and no running relay applies that",
+			"this program declares an order for ledger, but none of the running relays do, so the setting has no effect",
+			"this program declares limits for mail, but none of the running relays do, so the setting has no effect",
 		}
 		contains(b.T, b.problems("flow_ignored"), want...)
 		equal(b, "warnings", warnings(), want)

@@ -114,7 +114,7 @@ func TestKeyThatNoEventHas(t *testing.T) {
 		b.want()
 		b.order(wrong.testBundle, 11, "acme")
 		wrong.log.Want(b, 1, "WARN", "no event has had a key", "receiver=crm")
-		b.want("flow_ignored: no event of crm has a key: 20 have run")
+		b.want("flow_ignored: the key function of crm never returns a key: 20 deliveries have run")
 		wrong.stop()
 		b.start(b.syncBy("key"))
 		b.want()

@@ -33,7 +33,7 @@ func TestASecondEndpointEndsTheExcuseOfTheFirst(t *testing.T) {
 		b.end("crm", endpointDown)
 		equal(b, "problems during a short outage", b.problems(), "")
 		b.whileEndpointsAreDown(1)
-		contains(b.T, b.problems(), "2 endpoints of crm fail")
+		contains(b.T, b.problems(), "2 endpoints of crm are failing")
 	})
 }
 

@@ -56,7 +56,7 @@ func TestMissedEventsOfAnotherProgramStayUntilTheReplay(t *testing.T) {
 		b.fire(api, "page.viewed", 1100)
 		serve(func() {})
 		problem := b.want("missed crm 5")[0]
-		for _, advice := range []string{"Subscribe", "if it is removed, use `bridge dismiss missed --receiver crm`"} {
+		for _, advice := range []string{"Subscribe", "If you removed that receiver on purpose, run `bridge dismiss missed --receiver crm`"} {
 			if !strings.Contains(problem.Text, advice) {
 				t.Errorf("the text is %q, want %q in it", problem.Text, advice)
 			}

@@ -33,15 +33,15 @@ var faults = []struct {
 	{"no relay", "no relay", func(s *site) { s.relays = 0 }},
 	{"no worker", "no worker", func(s *site) { s.workers = 0 }},
 	{"queue down", "queue is down", func(s *site) { s.down = true }},
-	{"queue paused", "no worker takes|lost messages", func(s *site) { s.paused = true }},
-	{"messages dropped", "no worker takes|lost messages", func(s *site) { s.drops = true }},
+	{"queue paused", "No worker is picking them up|lost messages", func(s *site) { s.paused = true }},
+	{"messages dropped", "No worker is picking them up|lost messages", func(s *site) { s.drops = true }},
 	{"messages rejected", "queue rejects|queue refuses|too large", func(s *site) { s.rejects = true }},
-	{"claim refused", "no relay claims", func(s *site) { s.refuse("UPDATE", "OLD.status = 'pending'") }},
-	{"take refused", "trigger says no|no worker takes|lost messages", func(s *site) { s.refuse("UPDATE", "NEW.taken_at IS NOT NULL") }},
-	{"outcome refused", "trigger says no|without an outcome", func(s *site) { s.refuse("DELETE", "true") }},
+	{"claim refused", "No relay is picking them up", func(s *site) { s.refuse("UPDATE", "OLD.status = 'pending'") }},
+	{"take refused", "trigger says no|No worker is picking them up|lost messages", func(s *site) { s.refuse("UPDATE", "NEW.taken_at IS NOT NULL") }},
+	{"outcome refused", "trigger says no|without a recorded outcome|never recorded an outcome", func(s *site) { s.refuse("DELETE", "true") }},
 	{"receiver fails", "answers 500", func(s *site) { s.answer = errors.New("it answers 500") }},
 	{"receiver defers", "deferred", func(s *site) { s.answer = waybill.Defer(time.Hour) }},
-	{"worker killed", "without an outcome", func(s *site) { s.killed, s.lease = true, time.Hour }},
+	{"worker killed", "without a recorded outcome|never recorded an outcome", func(s *site) { s.killed, s.lease = true, time.Hour }},
 }
 
 var faultSeeds = soak.Size(len(faults), soak.Longer(8*len(faults)))
@@ -127,7 +127,7 @@ func TestDeliveryShowsWhyItIsNotRun(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		d, err := ops.Delivery(t.Context(), s.store, 1, false)
 		s.must(nil, err)
-		if !strings.Contains(d.Text, "workers cannot run it") || !strings.Contains(d.Text, "version 99") {
+		if !strings.Contains(d.Text, "workers can't run it") || !strings.Contains(d.Text, "version 99") {
 			t.Errorf("the text lacks the reason: %s", d.Text)
 		}
 	})

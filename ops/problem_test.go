@@ -75,7 +75,7 @@ func TestProblems(t *testing.T) {
 		}, `queue_down 6
 relays cannot use the queue of the lanes crm-lane and mail-lane: 6 deliveries are waiting, the oldest since 00:05:00
 dial tcp 10.0.0.5:6379: connection refused
-nothing is lost: repair the queue, and watch them go out:
+Nothing is lost. Fix the queue, then watch the backlog drain:
 $ bridge status --watch
 `},
 		{"fallback", func(b *testBundle) {
@@ -83,9 +83,9 @@ $ bridge status --watch
 			running[0].Queue.Fallback = "dial tcp 10.0.0.5:6379: connection refused"
 			b.minutes(5, running, b.works)
 		}, `fallback crm-lane 0
-the first queue is down or slow, so messages of the lane crm-lane go to the fallback
+the main queue is down or slow, so the fallback queue is in use for the lane crm-lane
 dial tcp 10.0.0.5:6379: connection refused
-deliveries continue: repair the queue's server, and relays return to it by themselves:
+Deliveries are still going out. Fix the main queue's server, and the relays will switch back automatically. To watch for that:
 $ bridge status --watch
 `},
 		{"no_relay", func(b *testBundle) {
@@ -94,8 +94,8 @@ $ bridge status --watch
 			b.minutes(10, processes()[1:], func() { b.ends("mail", succeeded) })
 		}, `no_relay crm crm-lane 3
 no relay is running for the lane crm-lane: 3 deliveries are waiting, the oldest since 00:05:00
-host:1 was killed or cannot write to the database: its last heartbeat was at 00:05:00
-if it still runs, its log has the cause; otherwise start one:
+host:1 was killed or cannot write to the database. Its last heartbeat was at 00:05:00.
+If that process is still running, check its log for the cause. Otherwise, start one:
 $ bridge relay --lane crm-lane
 `},
 		{"no_worker", func(b *testBundle) {
@@ -103,7 +103,7 @@ $ bridge relay --lane crm-lane
 			b.minutes(3, processes()[:2], nothing)
 		}, `no_worker 6
 no worker is running for the lanes crm-lane and mail-lane: 6 deliveries are waiting, the oldest since 00:00:00
-start one:
+Start one:
 $ bridge worker --lane crm-lane,mail-lane
 `},
 		{"no outbox", func(b *testBundle) {
@@ -116,7 +116,7 @@ $ bridge worker --lane crm-lane,mail-lane
 			b.minutes(3, running, b.works)
 		}, `no_relay waybill.rabbitmq 1
 no program is running the outbox of waybill.rabbitmq: 1 delivery is waiting, the oldest since 00:05:00
-start the program that calls Outbox.Run; this lists what runs:
+Start the program that calls Outbox.Run. To see what is running:
 $ bridge processes
 `},
 		{"no outbox alongside other programs", func(b *testBundle) {
@@ -124,7 +124,7 @@ $ bridge processes
 			b.minutes(3, processes(), b.works)
 		}, `undeclared waybill.rabbitmq 1
 no program is running the outbox of waybill.rabbitmq: 1 delivery is waiting, the oldest since 00:00:00
-start the program that calls Outbox.Run; this lists what runs:
+Start the program that calls Outbox.Run. To see what is running:
 $ bridge processes
 `},
 		{"crashing", func(b *testBundle) {
@@ -137,9 +137,9 @@ $ bridge processes
 			}
 			b.beat(processes())
 		}, `crashing 0
-workers crash: 3 ended soon after their start since 00:05:00, the last one (host:12) at 00:05:40
-their logs say why; what they ran is sent again when its lease has expired
-go back to the previous release, or give them more memory; this lists them:
+workers keep crashing: 3 have exited soon after starting since 00:05:00, most recently host:12 at 00:05:40
+Check their logs for the cause. The deliveries they were running will be retried when their leases expire.
+Roll back to the previous release, or give the workers more memory. To list the processes:
 $ bridge processes
 `},
 		{"nothing runs", func(b *testBundle) {
@@ -148,8 +148,8 @@ $ bridge processes
 			time.Sleep(31 * time.Second)
 		}, `no_relay 2
 no relay or worker is running: 2 deliveries are waiting, the oldest since 00:00:00
-host:1 was killed or cannot write to the database: its last heartbeat was at 00:00:00
-if it still runs, its log has the cause; otherwise start one:
+host:1 was killed or cannot write to the database. Its last heartbeat was at 00:00:00.
+If that process is still running, check its log for the cause. Otherwise, start one:
 $ bridge run
 `},
 		{"undeclared", func(b *testBundle) {
@@ -160,7 +160,7 @@ $ bridge run
 			b.minutes(20, old, func() { b.fire(1); b.ends("mail", succeeded) })
 		}, `undeclared crm 20
 no running relay declares crm: 20 deliveries are waiting, the oldest since 00:00:00
-deploy the release or the receivers file that declares it; this lists them:
+Deploy the release or the receivers file that declares the receiver. To list the processes:
 $ bridge processes
 `},
 		{"undeclared in the workers", func(b *testBundle) {
@@ -170,7 +170,7 @@ $ bridge processes
 			b.released("crm", 5*time.Second)
 		}, `undeclared crm 20
 no running worker declares crm: 20 deliveries are waiting, the oldest since 00:00:00
-deploy the release or the receivers file that declares it; this lists them:
+Deploy the release or the receivers file that declares the receiver. To list the processes:
 $ bridge processes
 `},
 		{"undeclared with its lane", func(b *testBundle) {
@@ -181,7 +181,7 @@ $ bridge processes
 			b.minutes(5, old, func() { b.fire(1); b.ends("mail", succeeded) })
 		}, `undeclared crm 5
 no running process declares crm: 5 deliveries are waiting, the oldest since 00:00:00
-deploy the release or the receivers file that declares it; this lists them:
+Deploy the release or the receivers file that declares the receiver. To list the processes:
 $ bridge processes
 `},
 		{"failing", func(b *testBundle) {
@@ -191,7 +191,7 @@ $ bridge processes
 		}, `failing crm crm-lane 20
 crm has been down since 00:03: 110 attempts failed, none succeeded
 POST http://crm.test/hook: connection refused
-20 deliveries are waiting; when it works again, send them at once:
+20 deliveries are waiting. Once the destination is back, skip the backoff and retry now:
 $ bridge retry --now --receiver crm
 `},
 		{"failing for one delivery", func(b *testBundle) {
@@ -201,7 +201,7 @@ $ bridge retry --now --receiver crm
 		}, `failing crm crm-lane 1
 1 delivery to crm has been failing since 00:00: 6 attempts failed, none succeeded
 POST http://crm.test/hook: connection refused
-when the cause is removed, send it at once:
+Once you have fixed the cause, skip the backoff and retry now:
 $ bridge retry --now --receiver crm
 `},
 		{"a destination that works again", func(b *testBundle) {
@@ -216,7 +216,7 @@ $ bridge retry --now --receiver crm
 		}, `failing crm crm-lane 2
 2 deliveries to crm have been failing, the oldest since 00:00:00
 POST http://crm.test/hook: connection refused
-see ` + "`bridge list --status pending --receiver crm`" + `; when the cause is removed, send them at once:
+See what is failing with ` + "`bridge list --status pending --receiver crm`" + `. Once you have fixed the cause, skip the backoff and retry now:
 $ bridge retry --now --receiver crm
 `},
 		{"attempts that fail once", func(b *testBundle) {
@@ -228,7 +228,7 @@ $ bridge retry --now --receiver crm
 		}, `failing crm crm-lane 20
 crm has been down since 00:03: 20 attempts failed, none succeeded
 400 Bad Request: total must be a number
-20 deliveries failed for good, and more will; pause it until it works again:
+20 deliveries failed for good, and more will follow. Pause the receiver until its destination is back:
 $ bridge pause --reason 'it is down' --receiver crm
 `},
 		{"failing for good in an outbox", func(b *testBundle) {
@@ -240,25 +240,25 @@ $ bridge pause --reason 'it is down' --receiver crm
 		}, `failing waybill.rabbitmq 6
 waybill.rabbitmq has been down since 00:00: 6 attempts failed, none succeeded
 400 Bad Request: total must be a number
-6 deliveries failed for good; this shows which ones:
+6 deliveries failed for good. To list them:
 $ bridge list --status failed --receiver waybill.rabbitmq
 `},
 		{"slots_held", func(b *testBundle) {
 			b.minutes(3, processes(), func() { b.fire(2); b.ends("mail", succeeded) })
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "it holds 10 of 10 slots", Cause: store.SlotsHeld})
 		}, `slots_held crm crm-lane 6
-crm is slow and holds 0 of 10 slots: 6 deliveries are waiting, the oldest since 00:00:00
+crm is slow and is occupying 0 of 10 worker slots: 6 deliveries are waiting, the oldest since 00:00:00
 it holds 10 of 10 slots
-workers keep a slot free for other receivers; this shows its runs:
+Workers keep one slot free for other receivers. To see the slow runs:
 $ bridge running
 `},
 		{"slots_held by attempts that fail", func(b *testBundle) {
 			b.minutes(5, processes(), func() { b.fire(2); b.ends("crm", refused); b.ends("mail", succeeded) })
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "it holds 10 of 10 slots", Cause: store.SlotsHeld})
 		}, `slots_held crm crm-lane 10
-crm is slow and holds 0 of 10 slots: 10 deliveries are waiting, the oldest since 00:00:00
+crm is slow and is occupying 0 of 10 worker slots: 10 deliveries are waiting, the oldest since 00:00:00
 POST http://crm.test/hook: connection refused
-workers keep a slot free for other receivers; this shows its runs:
+Workers keep one slot free for other receivers. To see the slow runs:
 $ bridge running
 `},
 		{"slots_held between two pauses", func(b *testBundle) {
@@ -271,8 +271,8 @@ $ bridge running
 			busy[2].Running = 5
 			b.minutes(3, busy, nothing)
 		}, `slots_held crm crm-lane 15
-crm is slow and holds 5 of 10 slots: 15 deliveries are waiting, the oldest since 00:00:00
-workers keep a slot free for other receivers; this shows its runs:
+crm is slow and is occupying 5 of 10 worker slots: 15 deliveries are waiting, the oldest since 00:00:00
+Workers keep one slot free for other receivers. To see the slow runs:
 $ bridge running
 `},
 		{"slots_held by runs that have just timed out together", func(b *testBundle) {
@@ -287,8 +287,8 @@ $ bridge running
 				b.run()
 			}
 		}, `slots_held crm crm-lane 15
-crm is slow and holds 5 of 10 slots: 15 deliveries are waiting, the oldest since 00:00:00
-workers keep a slot free for other receivers; this shows its runs:
+crm is slow and is occupying 5 of 10 worker slots: 15 deliveries are waiting, the oldest since 00:00:00
+Workers keep one slot free for other receivers. To see the slow runs:
 $ bridge running
 `},
 		{"slots_held while the oldest deliveries wait for their retries", func(b *testBundle) {
@@ -305,18 +305,18 @@ $ bridge running
 				b.run()
 			}
 		}, `slots_held crm crm-lane 15
-crm is slow and holds 5 of 10 slots: 15 deliveries are waiting, the oldest since 00:00:00
+crm is slow and is occupying 5 of 10 worker slots: 15 deliveries are waiting, the oldest since 00:00:00
 no answer within 30s
-workers keep a slot free for other receivers; this shows its runs:
+Workers keep one slot free for other receivers. To see the slow runs:
 $ bridge running
 `},
 		{"throttled", func(b *testBundle) {
 			b.minutes(6, processes(), func() { b.fire(2); b.ends("mail", succeeded) })
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, By: "host:2:cc", Reason: "429 Too Many Requests", Cause: store.Throttled})
 		}, `throttled crm crm-lane 12
-crm is throttled by its destination, so it is paused until 00:07:00: 12 deliveries are waiting, the oldest since 00:00:00
+crm is being throttled by its destination, so it is paused until 00:07:00: 12 deliveries are waiting, the oldest since 00:00:00
 429 Too Many Requests
-nothing is lost; to try again now:
+Nothing is lost. To try again without waiting:
 $ bridge resume --receiver crm && bridge retry --now --receiver crm
 `},
 		{"throttled longer than its pause", func(b *testBundle) {
@@ -324,9 +324,9 @@ $ bridge resume --receiver crm && bridge retry --now --receiver crm
 			b.end("crm", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Error: "429 Too Many Requests: deferred for 1h0m0s"})
 			b.minutes(6, processes(), b.works)
 		}, `throttled crm crm-lane 2
-crm is throttled by its destination: 2 deliveries are waiting, the oldest since 00:00:00
+crm is being throttled by its destination: 2 deliveries are waiting, the oldest since 00:00:00
 429 Too Many Requests: deferred for 1h0m0s
-nothing is lost; to try again now:
+Nothing is lost. To try again without waiting:
 $ bridge retry --now --receiver crm
 `},
 		{"late with lost messages", func(b *testBundle) {
@@ -338,7 +338,7 @@ $ bridge retry --now --receiver crm
 			b.minutes(2, idle, nothing)
 		}, `late crm 1
 the queue has probably lost messages for crm: 1 delivery is waiting, the oldest since 00:00:00
-no delivery is lost: each is sent again when its queue lease ends; watch them go out:
+No deliveries are lost. Each will be queued again when its queue lease expires. To watch them go out:
 $ bridge status --watch
 `},
 		{"late after a worker was killed", func(b *testBundle) {
@@ -351,7 +351,7 @@ $ bridge status --watch
 			b.minutes(3, idle, nothing)
 		}, `late crm 1
 the queue has probably lost messages for crm: 1 delivery is waiting, the oldest since 00:00:00
-no delivery is lost: each is sent again when its queue lease ends; watch them go out:
+No deliveries are lost. Each will be queued again when its queue lease expires. To watch them go out:
 $ bridge status --watch
 `},
 		{"late with short runs", func(b *testBundle) {
@@ -360,8 +360,8 @@ $ bridge status --watch
 			b.minutes(10, busy, func() { b.fire(100); b.ends("mail", succeeded) })
 		}, `late crm crm-lane 1000
 crm is late: 1,000 deliveries are waiting, the oldest since 00:00:00
-100 come in and 0 are done each minute; 10 of 10 slots of the lane are busy
-all runs are short, so another worker helps, unless the destination is at its limit:
+Each minute, 100 deliveries arrive and 0 finish. The lane is using 10 of its 10 worker slots.
+All runs are short, so another worker will help, unless the destination is already at its limit. To start one:
 $ bridge worker --lane crm-lane
 `},
 		{"late", func(b *testBundle) {
@@ -373,8 +373,8 @@ $ bridge worker --lane crm-lane
 			})
 		}, `late crm crm-lane 990
 crm is late: 990 deliveries are waiting, the oldest since 00:00:00
-100 come in and 1 are done each minute; 3 of 10 slots of the lane are busy
-this shows who holds them:
+Each minute, 100 deliveries arrive and 1 finish. The lane is using 3 of its 10 worker slots.
+To see what is occupying the slots:
 $ bridge running
 `},
 		{"failed", func(b *testBundle) {
@@ -384,9 +384,9 @@ $ bridge running
 			b.ends("mail", succeeded)
 			b.minutes(5, processes(), b.works)
 		}, `failed crm crm-lane 1
-1 delivery to crm failed for good, the last one at 00:05:00
+1 delivery to crm failed for good, most recently at 00:05:00
 400 Bad Request: total must be a number
-when the cause is removed, run them again:
+Once you have fixed the cause, retry them:
 $ bridge retry --receiver crm
 `},
 		{"failed, and dismissed", func(b *testBundle) {
@@ -415,8 +415,8 @@ $ bridge retry --receiver crm
 				b.Fatal(err)
 			}
 		}, `missed crm 3
-crm got no delivery for 3 events since 00:05:00, the last one is order.placed 28
-the program that fired them does not declare every receiver: set Subscribe (subscribe: true) or declare them there, and then create the deliveries:
+crm missed 3 events since 00:05:00, most recently order.placed 28
+The program that fired these events doesn't declare every receiver. Declare the missing ones there or set Subscribe (subscribe: true), then replay the events:
 $ bridge replay --receiver crm --since 2000-01-01T00:05:00Z
 `},
 		{"lease_too_short", func(b *testBundle) {
@@ -425,8 +425,8 @@ $ bridge replay --receiver crm --since 2000-01-01T00:05:00Z
 				b.tally(store.Tally{Receiver: "crm", Expired: 5})
 			})
 		}, `lease_too_short crm-lane 25
-25 of 50 messages in the lane crm-lane came after their lease had expired
-they are sent twice, which wastes the time of workers; this measures the lease that the lane needs:
+25 of 50 messages in the lane crm-lane only reached a worker after their lease had expired
+These messages are sent twice, which wastes the workers' time. To measure how long the lease should be:
 $ bridge size --live --lane crm-lane
 `},
 		{"paused for more than a day", func(b *testBundle) {
@@ -437,7 +437,7 @@ $ bridge size --live --lane crm-lane
 			b.beat(processes())
 		}, `paused crm crm-lane 2
 crm has been paused since 2000-01-01 00:00:00 by ann@host: wrong token
-2 deliveries are waiting, the oldest since 2000-01-01 00:00:00; if the reason is gone:
+2 deliveries are waiting, the oldest since 2000-01-01 00:00:00. If you no longer need the pause, end it:
 $ bridge resume --receiver crm
 `},
 		{"polling", func(b *testBundle) {
@@ -446,17 +446,17 @@ $ bridge resume --receiver crm
 			running[1].Queue.Polling = "listen for notifications: " + store.ErrNoNotifications.Error()
 			b.minutes(5, running, b.works)
 		}, `polling crm-lane 0
-relays of the lane crm-lane get no notifications, so deliveries begin up to a second later
+the relays of the lane crm-lane aren't getting database notifications, so deliveries start up to a second late
 listen for notifications: too many connections
-nothing is lost: remove the cause; this lists the relays:
+Nothing is lost. Fix the cause to get rid of the delay. To list the relays:
 $ bridge processes
 `},
 		{"quiet", func(b *testBundle) {
 			b.days(8, func(time.Weekday) bool { return true })
 			b.minutes(61, processes(), nothing)
 		}, `quiet crm 0
-nothing has arrived for crm since 2000-01-08 23:00:00, although this hour is usually busy
-check that the program still fires its events; these are the last ones:
+no events have arrived for crm since 2000-01-08 23:00:00, although this time of day is usually busy
+Check that your application is still firing these events. To list the latest deliveries:
 $ bridge list --limit 5 --receiver crm
 `},
 		{"quiet in the last hour of each day", func(b *testBundle) {
@@ -471,8 +471,8 @@ $ bridge list --limit 5 --receiver crm
 				b.Fatal(err)
 			}
 		}, `quiet crm 0
-nothing has arrived for crm since 2000-01-08 23:30:00, although this hour is usually busy
-check that the program still fires its events; these are the last ones:
+no events have arrived for crm since 2000-01-08 23:30:00, although this time of day is usually busy
+Check that your application is still firing these events. To list the latest deliveries:
 $ bridge list --limit 5 --receiver crm
 `},
 		{"a quiet weekend", func(b *testBundle) { // the bubble begins on a Saturday
@@ -514,7 +514,7 @@ func TestOldTransaction(t *testing.T) {
 		}
 		want := []ops.Problem{{
 			Kind: "old_transaction", Since: time.Now().Add(-10 * time.Minute),
-			Text: "a transaction has been open since 1999-12-31 23:50:00, which slows down all claims\nann, application psql, pid 4711\nend it in the program that has it, and watch the claims:",
+			Text: "a transaction has been open since 1999-12-31 23:50:00, which slows down every relay\nann, application psql, pid 4711\nEnd the transaction in the program that opened it, then check that the problem clears:",
 			Fix:  "bridge status --watch",
 		}}
 		if diff := cmp.Diff(want, report.Problems); diff != "" {

@@ -113,7 +113,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 		{"its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(time.Minute)
-		}, "Not delivered to crm yet: worker-1 took it at 00:00:00 UTC and then stopped its heartbeats; it runs again after 00:05:00 UTC, or after `bridge retry --lost`", "bridge status"},
+		}, "Not delivered to crm yet: worker-1 started it at 00:00:00 UTC and then stopped sending heartbeats; it will run again after 00:05:00 UTC, or after `bridge retry --lost`", "bridge status"},
 		{"delivered after its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(10 * time.Minute)
@@ -129,19 +129,19 @@ func TestDeliveryInOneSentence(t *testing.T) {
 				b.Fatal(err)
 			}
 		}, "Delivered to crm at 00:10:00 UTC, 10 min after the event, first attempt; 1 earlier run ended without an outcome, because a worker was killed or lost the database", ""},
-		{"queued", func(b *testBundle) { b.claim() }, "Not delivered to crm yet: it is in the queue and waits for a free worker", "bridge running"},
+		{"queued", func(b *testBundle) { b.claim() }, "Not delivered to crm yet: it is in the queue, waiting for a free worker", "bridge running"},
 		{"its message is lost", func(b *testBundle) {
 			b.claim()
 			time.Sleep(time.Minute)
 			b.heartbeats("crm")
-		}, "Not delivered to crm yet: it is in the queue while workers are free, so its message is probably lost: it is sent again at 00:05:00 UTC", "bridge status"},
+		}, "Not delivered to crm yet: it is still queued although workers are free, so the queue has probably lost its message; it will be queued again at 00:05:00 UTC", "bridge status"},
 		{"due", func(b *testBundle) { time.Sleep(time.Second) },
-			"Not delivered to crm yet: it has been due since 00:00:00 UTC and waits for its turn", "bridge status"},
+			"Not delivered to crm yet: it has been due since 00:00:00 UTC and is waiting for its turn", "bridge status"},
 		{"waits for another attempt", func(b *testBundle) { b.attempt(0, again) },
-			"Not delivered to crm yet: it waits for its second attempt at 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
+			"Not delivered to crm yet: its second attempt is scheduled for 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
 		{"deferred", func(b *testBundle) {
 			b.attempt(0, store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Minute, Error: "429"})
-		}, "Not delivered to crm yet: the destination asked to wait, so it runs again at 00:01:00 UTC: 429", "bridge retry --wait 1"},
+		}, "Not delivered to crm yet: the destination asked Waybill to wait, so it will run again at 00:01:00 UTC: 429", "bridge retry --wait 1"},
 		{"no relay", func(b *testBundle) { b.heartbeat(store.Process{ID: "relay-1:5e0c", Stopped: true}) },
 			"Not delivered to crm yet: no relay is running for the lane crm-lane", "bridge relay --lane crm-lane"},
 		{"no worker declares it", func(b *testBundle) {
@@ -155,11 +155,11 @@ func TestDeliveryInOneSentence(t *testing.T) {
 		}, "Not delivered to crm yet: the receiver is paused by ann@host until 01:00:00 UTC: wrong token", "bridge resume --receiver crm"},
 		{"throttled", func(b *testBundle) {
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, Reason: "429", Cause: store.Throttled})
-		}, "Not delivered to crm yet: the destination asked to wait until 00:01:00 UTC: 429", "bridge resume --receiver crm"},
+		}, "Not delivered to crm yet: the destination asked Waybill to wait until 00:01:00 UTC: 429", "bridge resume --receiver crm"},
 		{"the pause ends before the next attempt", func(b *testBundle) {
 			b.attempt(0, again)
 			b.pause(store.PauseRequest{Lane: "crm-lane", For: time.Minute, By: "ann@host", Reason: "r"})
-		}, "Not delivered to crm yet: it waits for its second attempt at 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
+		}, "Not delivered to crm yet: its second attempt is scheduled for 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

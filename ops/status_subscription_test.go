@@ -80,7 +80,7 @@ func (p *twoPrograms) wantProblems(want ...string) {
 	equal(p, "problems", problemsOf(p.T, p.tool), want)
 }
 
-const startBilling = "\nnothing is lost: start a relay in the subscriber's program; this lists the subscriptions: " +
+const startBilling = "\nNothing is lost. Start a relay in the subscriber's program. To list the subscriptions: " +
 	"$ bridge subscriptions"
 
 func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
@@ -152,7 +152,7 @@ func TestEventsThatCannotBePlanned(t *testing.T) {
 			p.Fatalf("the status has %+v, %v, want one problem", report, err)
 		}
 		wantError(p, errors.New(report.Problems[0].Text),
-			"the relay of billing has not planned 2 events", "the list of tenants is gone")
+			"the relay of billing hasn't created the deliveries for 2 events", "the list of tenants is gone")
 
 		p.noTargets.Store(false)
 		retried, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)
@@ -168,8 +168,8 @@ func TestEndAnAbandonedSubscription(t *testing.T) {
 		p.wantProblems()
 		time.Sleep(time.Hour)
 		p.api.fire(2)
-		p.wantProblems("abandoned: no process has served the subscription of billing since 2000-01-01 00:00:00, " +
-			"and 2 events are kept for it\nstart its program, or end the subscription; without --dry-run, this ends it: " +
+		p.wantProblems("abandoned: the subscriber billing hasn't been running since 2000-01-01 00:00:00, " +
+			"and 2 events are being kept for it\nStart its program again. If you no longer need it, preview the unsubscribe with this command, then repeat it without --dry-run: " +
 			"$ bridge unsubscribe --dry-run billing")
 
 		_, err := ops.Unsubscribe(p.Context(), p.tool, "biling", byAnn)

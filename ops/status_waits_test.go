@@ -116,11 +116,11 @@ func TestABacklogAtItsLimitIsNoProblem(t *testing.T) {
 		run        time.Duration
 		text, show string
 	}{
-		{"rate", waybill.Flow{Limit: rate}, 0, "the rate of 6/m", "the rate of the receiver"},
-		{"rate per key", waybill.Flow{PerKey: rate}, time.Millisecond, "the rate of key acme", "the rate of its key"},
-		{"concurrency", waybill.Flow{Limit: waybill.Limit{Concurrency: 3}}, 20 * time.Second, "the concurrency of 3", "the concurrency of the receiver"},
-		{"concurrency per key", waybill.Flow{PerKey: two}, 20 * time.Second, "the concurrency of key acme", "the concurrency of its key"},
-		{"order", waybill.Flow{Ordered: true}, 10 * time.Second, "earlier ones, in the order of key acme", "which is before it in the order of its key"},
+		{"rate", waybill.Flow{Limit: rate}, 0, "the rate limit of 6/m", "the rate limit of the receiver"},
+		{"rate per key", waybill.Flow{PerKey: rate}, time.Millisecond, "the rate limit of key acme", "the rate limit of its key"},
+		{"concurrency", waybill.Flow{Limit: waybill.Limit{Concurrency: 3}}, 20 * time.Second, "the concurrency limit of 3", "the concurrency limit of the receiver"},
+		{"concurrency per key", waybill.Flow{PerKey: two}, 20 * time.Second, "the concurrency limit of key acme", "the concurrency limit of its key"},
+		{"order", waybill.Flow{Ordered: true}, 10 * time.Second, "earlier deliveries with key acme", "which has the same key and must run first"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			flowTest(t, test.flow, takes(test.run), func(b *testBundle) {
@@ -197,7 +197,7 @@ func TestABacklogThatOutgrowsItsLimit(t *testing.T) {
 		}
 		time.Sleep(3500 * time.Millisecond)
 		got := b.problems()
-		contains(b.T, got, "limited crm", "deliveries are waiting for the rate of 6/m, set by ann@host", "more workers do not help", "$ bridge limit crm")
+		contains(b.T, got, "limited crm", "deliveries are waiting for the rate limit of 6/m, set by ann@host", "Adding workers won't help", "$ bridge limit crm")
 		equal(b, "problems", strings.Count(got, "$ "), 1)
 	})
 }
@@ -236,7 +236,7 @@ func TestStatusNamesKeysThatHang(t *testing.T) {
 					time.Sleep(2 * time.Second)
 				}
 				time.Sleep(3 * time.Minute)
-				contains(b.T, b.problems(), "slots_held crm", "keys with long runs: "+c.keys, "$ bridge limit --per-key --concurrency 1 crm")
+				contains(b.T, b.problems(), "slots_held crm", "Keys with long runs: "+c.keys, "$ bridge limit --per-key --concurrency 1 crm")
 				b.pause(store.PauseRequest{Lane: "crm-lane", By: "test"})
 				time.Sleep(2 * time.Minute) // the runs ignore a stop
 				stop()
@@ -255,7 +255,7 @@ func TestBlockedKeys(t *testing.T) {
 		const blocked = `blocked crm crm-lane 17
 crm: key customer 42 is blocked by delivery 1, which failed; 17 are waiting behind it
 400 Bad Request
-skip it with ` + "`bridge cancel --status failed 1`" + `, or remove the cause and run it again:
+Skip the failed delivery with ` + "`bridge cancel --status failed 1`" + `, or fix the cause and retry it:
 $ bridge retry 1
 `
 		b.fireKey("customer 42", 18)
@@ -267,7 +267,7 @@ $ bridge retry 1
 			b.Errorf("crm: %+v", crm)
 		}
 		contains(b.T, b.show(18), "key customer 42 is blocked by delivery 1, which failed; 17 are waiting behind it", "bridge cancel --status failed 1", "$ bridge retry --wait 1")
-		contains(b.T, b.show(1), "it blocks its key, and 17 are waiting behind it")
+		contains(b.T, b.show(1), "it is blocking its key, and 17 deliveries are waiting behind it")
 		_, err := ops.Attempt(b.Context(), b.Store, 18, "", time.Hour, byAnn)
 		contains(b.T, fmt.Sprint(err), "delivery 18 is not sent, because key customer 42 is blocked")
 
@@ -283,7 +283,7 @@ $ bridge retry 1
 
 		b.serve(2)
 		time.Sleep(20 * time.Second)
-		contains(b.T, b.problems(), "17 are waiting behind it; 1 more key is blocked, and 18 are waiting in all", "`bridge cancel --status failed --receiver crm`", "$ bridge retry --receiver crm")
+		contains(b.T, b.problems(), "17 are waiting behind it; 1 other key is blocked too, and 18 deliveries are waiting in total", "`bridge cancel --status failed --receiver crm`", "$ bridge retry --receiver crm")
 		if _, _, err := ops.Cancel(b.Context(), b.Store, store.Filter{IDs: []int64{1}, Status: waybill.Failed}, byAnn); err != nil {
 			b.Fatal(err)
 		}
@@ -315,10 +315,10 @@ func TestADeferredKey(t *testing.T) {
 		b.serve(2)
 		time.Sleep(30 * time.Second)
 		equal(b, "problems", b.problems(), "")
-		equal(b, "text", b.crm().Waits.Text, "9 deliveries are waiting for a destination that has deferred key acme")
-		contains(b.T, b.show(10), "its key is postponed until 00:14:0", "$ bridge retry --now --receiver crm --target acme")
+		equal(b, "text", b.crm().Waits.Text, "9 deliveries are waiting for a destination that asked Waybill to slow down for key acme")
+		contains(b.T, b.show(10), "all deliveries with this key are postponed until 00:14:0", "$ bridge retry --now --receiver crm --target acme")
 		time.Sleep(time.Minute)
-		contains(b.T, b.problems(), "throttled crm", "throttled by its destination, for 1 key", "$ bridge retry --now --receiver crm")
+		contains(b.T, b.problems(), "throttled crm", "throttled by its destination for 1 key", "$ bridge retry --now --receiver crm")
 		if _, err := ops.Retry(b.Context(), b.Store, store.Filter{Receiver: "crm"}, ops.Action{Waiting: true}); err != nil {
 			b.Fatal(err)
 		}
@@ -352,9 +352,9 @@ func TestOldRelays(t *testing.T) {
 		b.fireKey("acme", 3)
 		b.minutes(11, running, func() {})
 		equal(b, "problems", b.problems(), `old_relay crm crm-lane 3
-a relay of an older release ignores the order and the limits of crm: host:1
-no other relay runs, and it can exceed their limits, and never claims deliveries that wait for their turn: 3 deliveries are waiting, the oldest since 00:00:00
-upgrade it; this lists the versions:
+a relay from an older release is ignoring the order and limits of crm: host:1
+That relay can exceed the limits, and never picks up deliveries that are waiting behind other keys. No newer relay is running: 3 deliveries are waiting, the oldest since 00:00:00.
+Upgrade that relay. To see each process's version:
 $ bridge processes
 `)
 		contains(b.T, b.setLimit(ops.LimitRequest{LimitValues: ops.LimitValues{Rate: new(1.0)}}), "relays of an older release ignore limits: upgrade host:1")
@@ -396,7 +396,7 @@ func TestReceiversOfSeveralEvents(t *testing.T) {
 		}
 		b.beat(processes())
 		other.fireKey("acme", 1)
-		contains(b.T, b.problems(), "crm got no delivery for 1 event")
+		contains(b.T, b.problems(), "crm missed 1 event")
 		ids, _ := other.FireAll(b.Context(), waybill.Event{Name: "user.created", Payload: []byte("1")})
 		why, err := ops.NotReplayed(b.Context(), b.Store, "crm", ids[0])
 		equal(b, "why", fmt.Sprint(why, err), "its name is user.created, and crm receives order.placed and order.paid<nil>")

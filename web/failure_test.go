@@ -49,7 +49,7 @@ func TestFailureEventsHideThePayload(t *testing.T) {
 			}
 		}
 		for page, want := range map[string]string{
-			"":                   "no receiver got the failure event of 1 delivery to label",
+			"":                   "no receiver got the failure event for 1 delivery to label",
 			"receiver?name=ship": "a failure fires ship.failed",
 		} {
 			for _, user := range []string{"ada", "oscar"} {

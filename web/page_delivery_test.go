@@ -43,8 +43,8 @@ func TestPauseTheKeyOfADelivery(t *testing.T) {
 		}
 		b.work()
 		time.Sleep(time.Minute)
-		b.shows(b.get("oscar", "delivery/1"), 200, "Not delivered", "by oscar: test", "Resume its key")
-		b.shows(b.get("oscar", "limits"), 200, "by oscar: test", "Resume")
+		b.shows(b.get("oscar", "delivery/1"), 200, "Not delivered", "(by oscar at 00:00:00 UTC): test", "Resume its key")
+		b.shows(b.get("oscar", "limits"), 200, "(by oscar at 00:00:00 UTC): test", "Resume")
 		b.confirmLink("delivery/1", "resume")
 		time.Sleep(time.Minute)
 		b.shows(b.get("oscar", "delivery/1"), 200, "Delivered to sync")

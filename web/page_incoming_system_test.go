@@ -27,7 +27,7 @@ func TestIncomingRows(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		overview := b.get("ada", "")
-		b.shows(overview, 200, "3 incoming rows cannot be fired", "no bank for", "4111-1111")
+		b.shows(overview, 200, "3 incoming rows can't be fired", "no bank for", "4111-1111")
 		list := b.get("ada", b.link(overview, "incoming?"))
 		b.shows(list, 200, "card.added", "onerror=alert(1)")
 		b.shows(b.get("ada", b.link(list, "incoming?id=1")), 200, secretPayload)

@@ -12,8 +12,8 @@ import (
 func TestRemediesIgnoreTheCommand(t *testing.T) {
 	t.Parallel()
 	for want, problem := range map[string]ops.Problem{
-		"Send the waiting ones now": {Kind: "failing", Receiver: "crm", Fix: "bridge retry --receiver crm --now", RetryNow: true},
-		"Retry the failed ones":     {Kind: "failing", Receiver: "retry --now", Fix: "bridge pause --receiver 'retry --now'"},
+		"Retry pending deliveries now": {Kind: "failing", Receiver: "crm", Fix: "bridge retry --receiver crm --now", RetryNow: true},
+		"Retry failed deliveries":     {Kind: "failing", Receiver: "retry --now", Fix: "bridge pause --receiver 'retry --now'"},
 	} {
 		if buttons := remedies(problem, Operate); buttons[len(buttons)-1].Text != want {
 			t.Errorf("the buttons for %s are %v, want %q", problem.Fix, buttons, want)

@@ -28,7 +28,7 @@ func TestButtonsOfMissedEvents(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			page := b.get("oscar", "")
-			b.shows(page, 200, "mail.receipt got no delivery for 1 event")
+			b.shows(page, 200, "mail.receipt missed 1 event")
 			return page
 		}
 		b.confirm("oscar", b.link(miss(), "dismiss"), "would stop reporting 1 event of mail.receipt")

@@ -58,7 +58,7 @@ func TestChangeALimit(t *testing.T) {
 		b.fire(3, order)
 		b.work()
 		time.Sleep(5 * time.Second)
-		b.shows(b.get("rita", ""), 200, "OK", "2 deliveries are waiting for the rate of 1/m, set by oscar; more workers do not help")
+		b.shows(b.get("rita", ""), 200, "OK", "2 deliveries are waiting for the rate limit of 1/m, set by oscar; more workers do not help")
 		b.shows(b.get("rita", "sizing/crm"), 200, "more workers do not help")
 		b.shows(b.post("oscar", "api/limit", "receiver=crm.notify&reset=true&reason=over"), 200, `"count":1`)
 		time.Sleep(2 * time.Second)
@@ -100,7 +100,7 @@ func TestSkipABlockingDelivery(t *testing.T) {
 		for page, parts := range map[string][]string{
 			"":           {"1 problem", blocked, "Retry delivery 1", "Skip it"},
 			"delivery/3": {blocked, "Retry delivery 1", "Skip it"},
-			"delivery/1": {"it blocks its key, and 2 are waiting behind it", "Skip it"},
+			"delivery/1": {"it is blocking its key, and 2 deliveries are waiting behind it", "Skip it"},
 			"limits":     {"key " + hostile + ", in order"},
 		} {
 			got := b.get("oscar", page)

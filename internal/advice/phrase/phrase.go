@@ -115,8 +115,8 @@ func Until(end, now time.Time) string {
 
 // Paused describes the pause of a key or a schedule.
 func Paused(subject string, pause flow.Pause, ignoredBy []string, now time.Time) string {
-	text := fmt.Sprintf("%s is paused %s, since %s UTC by %s: %s",
-		subject, Until(pause.Until, now), Clock(pause.Since, now), Brief(pause.By), Brief(pause.Reason))
+	text := fmt.Sprintf("%s is paused %s (by %s at %s UTC): %s",
+		subject, Until(pause.Until, now), Brief(pause.By), Clock(pause.Since, now), Brief(pause.Reason))
 	if len(ignoredBy) > 0 {
 		text += "; but " + PauseIgnored(ignoredBy)
 	}
@@ -125,5 +125,5 @@ func Paused(subject string, pause flow.Pause, ignoredBy []string, now time.Time)
 
 // PauseIgnored says that relays do not apply a pause.
 func PauseIgnored(relays []string) string {
-	return "the pause does not hold, because relays of an older release ignore it: upgrade " + List(relays)
+	return "relays from an older release are ignoring the pause: upgrade " + List(relays)
 }

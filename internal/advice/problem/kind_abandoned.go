@@ -14,7 +14,8 @@ var abandonedKind = definition{
 	Kind:      Abandoned,
 	Meaning:   "A subscription hasn't had a running process for a day.",
 	Reporters: []reporter{abandoned},
-	Remedy: forReceiver("start its program, or end the subscription; without --dry-run, this ends it:",
+	Remedy: forReceiver("Start its program again. If you no longer need it, preview the unsubscribe with this command, "+
+		"then repeat it without --dry-run:",
 		tryUnsubscribe),
 	Buttons: showDeliveries,
 }
@@ -27,8 +28,8 @@ func abandoned(s *read.State) (found []Finding) {
 		}
 		found = append(found, Finding{
 			Kind: Abandoned, Receivers: []string{one.Receiver}, Since: one.ServedAt, Deliveries: one.Unplanned,
-			What: fmt.Sprintf("no process has served the subscription of %s since %s, and %s for it",
-				one.Receiver, s.Clock(one.ServedAt), words.Count(one.Unplanned, "event is kept", "events are kept")),
+			What: fmt.Sprintf("the subscriber %s hasn't been running since %s, and %s for it",
+				one.Receiver, s.Clock(one.ServedAt), words.Count(one.Unplanned, "event is being kept", "events are being kept")),
 		})
 	}
 	return found

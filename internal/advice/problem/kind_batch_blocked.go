@@ -84,7 +84,7 @@ func blockedBatches(s *read.State) (found []Finding) {
 }
 
 func unblockBatch(f Finding) Remedy {
-	const advice = "dismiss the failures with `%s`, or fix the cause and retry:"
+	const advice = "Dismiss the failures with `%s`, or fix the cause and retry them:"
 	return Remedy{fmt.Sprintf(advice, command.DismissBatch(f.Batch)), command.RetryBatch(f.Batch)}
 }
 

@@ -20,7 +20,7 @@ var batchOverdueKind = definition{
 	Reads:     dueBatches,
 	Reporters: []reporter{overdueBatches},
 	Unless:    allWritesRefused,
-	Remedy: always("once you fix the cause, its completion event fires within seconds; this lists the open batches:",
+	Remedy: always("Once you fix the cause, its completion event will fire within seconds. To list the open batches:",
 		"bridge batches --open"),
 	Buttons: showBatches,
 }
@@ -41,15 +41,16 @@ func overdueBatches(s *read.State) []Finding {
 		return nil
 	}
 	first := overdue[0]
-	text := fmt.Sprintf("batch %d has been due to end since %s, but is still open", first.ID, s.Clock(first.DueSince()))
+	text := fmt.Sprintf("batch %d should have finished at %s, but is still open", first.ID, s.Clock(first.DueSince()))
 	if others := len(overdue) - 1; others > 0 {
-		text += "; at least " + words.Count(others, "more is", "more are") + " overdue too"
+		text += "; at least " + words.Count(others, "other batch is", "other batches are") + " overdue too"
 	}
-	relay := "knows batches"
+	relay := "supports batches"
 	if len(first.Ordered) > 0 {
 		relay += ", declares " + phrase.List(first.Ordered) + ","
 	}
-	cause := "no relay runs that " + relay + " and may read their tables, or a transaction that adds members is still open"
+	cause := "Either a transaction that adds members is still open, or there is no running relay that " + relay +
+		" and has permission to read the batch tables."
 	if first.Error != "" {
 		cause = phrase.Brief(first.Error)
 	}

@@ -58,8 +58,9 @@ func blocked(s *read.State) (found []Finding) {
 			Details: []string{phrase.Brief(blockingErrors.In(s)[r.Key])},
 		}
 		if others := r.Keys(flow.Failed) - 1; others > 0 {
-			block.What += fmt.Sprintf("; %s blocked, and %s in all",
-				words.Count(others, "more key is", "more keys are"), words.Count(r.Waits.Blocked, "is waiting", "are waiting"))
+			block.What += fmt.Sprintf("; %s blocked too, and %s in total",
+				words.Count(others, "other key is", "other keys are"),
+				words.Count(r.Waits.Blocked, "delivery is waiting", "deliveries are waiting"))
 		} else {
 			block.Delivery = key.Delivery
 		}
@@ -70,19 +71,19 @@ func blocked(s *read.State) (found []Finding) {
 
 func unblock(f Finding) Remedy {
 	if f.Delivery != 0 {
-		const advice = "skip it with `%s`, or remove the cause and run it again:"
+		const advice = "Skip the failed delivery with `%s`, or fix the cause and retry it:"
 		return Remedy{fmt.Sprintf(advice, command.Dismiss(f.Delivery)), command.Retry(f.Delivery)}
 	}
-	const advice = "skip the failed deliveries with `%s`, or remove the cause and run them again:"
+	const advice = "Skip the failed deliveries with `%s`, or fix the cause and retry them:"
 	return Remedy{fmt.Sprintf(advice, command.DismissAll(f.Receiver())), command.RetryFailed(f.Receiver())}
 }
 
 func blockedButtons(f Finding) []Button {
 	if f.Delivery == 0 {
 		return []Button{
-			{"Retry the failed ones", f.page("retry", ""), Operators},
+			{"Retry failed deliveries", f.page("retry", ""), Operators},
 			{"Skip them", f.page("cancel", "status:failed"), Operators},
-			{"Show the failed ones", f.page("deliveries", "status:failed"), Everyone},
+			{"Show failed deliveries", f.page("deliveries", "status:failed"), Everyone},
 		}
 	}
 	id := strconv.FormatInt(f.Delivery, 10)

@@ -95,17 +95,17 @@ func firedAhead(s *read.State) (found []Finding) {
 			continue
 		}
 		remedy := Remedy{
-			Advice:  "if the clock is right now, run all deliveries that are due from then on:",
+			Advice:  "If the clock is correct now, run everything that is due from that time on right away:",
 			Command: retryEarlySince(r.Key, first),
 		}
 		if ahead.Scheduled {
-			remedy.Advice = "if the clock is right now, run these, and check the status again:"
+			remedy.Advice = "If the clock is correct now, run these deliveries right away, then check the status again:"
 			remedy.Command = retryEarly(ids[:min(len(ids), idsShown)])
 		}
 		found = append(found, about(r, Finding{
 			Kind: Clock, Deliveries: int64(len(ids)),
-			What:    fmt.Sprintf("deliveries to %s were fired at %s, and wait until then", r.Name, s.Clock(first)),
-			Details: []string{"that is in the future, because the database's clock was set back"},
+			What:    fmt.Sprintf("deliveries to %s are dated in the future, and won't run until %s", r.Name, s.Clock(first)),
+			Details: []string{"The database's clock was set back after their events were fired."},
 			Remedy:  remedy,
 		}))
 	}
@@ -120,10 +120,10 @@ func schedulesAhead(s *read.State) (found []Finding) {
 		}
 		found = append(found, Finding{
 			Kind:    Clock,
-			What:    fmt.Sprintf("the schedule %s fires nothing until %s", one.Name, s.Clock(one.Next)),
-			Details: []string{"the database's clock was set back, and no time may fire twice"},
+			What:    fmt.Sprintf("the schedule %s won't fire until %s", one.Name, s.Clock(one.Next)),
+			Details: []string{"The database's clock was set back, and a schedule never fires twice for the same time."},
 			Remedy: Remedy{
-				Advice:  "if the clock is right now, delete the schedule's row, so that it starts again:",
+				Advice:  "If the clock is correct now, delete the schedule's row to make it start over:",
 				Command: deleteSchedule(s.ScheduleTable, one.Name),
 			},
 		})

@@ -16,7 +16,8 @@ var crashingKind = definition{
 	Kind:    Crashing,
 	Meaning: "In the last 5 minutes, at least three workers have exited soon after starting.",
 	Unless:  allWritesRefused,
-	Remedy:  always("go back to the previous release, or give them more memory; this lists them:", command.Processes),
+	Remedy: always("Roll back to the previous release, or give the workers more memory. To list the processes:",
+		command.Processes),
 	Buttons: showDeliveries,
 }
 
@@ -39,8 +40,10 @@ func crashing(s *read.State, open []*read.Receiver) []Finding {
 	first, last := ended[0], ended[len(ended)-1]
 	return []Finding{{
 		Kind: Crashing, Explains: read.KeysOf(waiting), Since: first.SeenAt, Deliveries: deliveries,
-		What: fmt.Sprintf("workers crash: %d ended soon after their start since %s, the last one (%s) at %s",
+		What: fmt.Sprintf("workers keep crashing: %d have exited soon after starting since %s, most recently %s at %s",
 			len(ended), s.Clock(first.SeenAt), phrase.ProcessName(last.ID), s.Clock(last.SeenAt)),
-		Details: []string{"their logs say why; what they ran is sent again when its lease has expired"},
+		Details: []string{
+			"Check their logs for the cause. The deliveries they were running will be retried when their leases expire.",
+		},
 	}}
 }

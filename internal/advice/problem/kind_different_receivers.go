@@ -21,8 +21,8 @@ var differentReceiversKind = definition{
 		"without declaring a receiver that has targets. Waybill allows 10 minutes for a deployment before it " +
 		"reports this.",
 	Reporters: []reporter{firedElsewhere},
-	Remedy: always("give each service its own lane, and deploy the same release in a lane; this lists the processes:",
-		command.Processes),
+	Remedy: always("Give each service its own lane, and run the same release on all of a lane's workers. "+
+		"To list the processes:", command.Processes),
 }
 
 // refusalCost is the delay of a delivery whose message goes to a worker without its receiver.
@@ -74,9 +74,11 @@ func sharedLanes(s *read.State, open []*read.Receiver) (found []Finding) {
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, Finding{
 			Kind: DifferentReceivers, Since: since, Deliveries: deliveries, Stalled: true,
-			What: fmt.Sprintf("%s is held up by workers of %s that do not declare it: %s",
+			What: fmt.Sprintf("%s is delayed because some workers of %s don't declare it: %s",
 				r.Name, s.ListLanes(r.Lane), wait),
-			Details: []string{"each message that goes to " + phrase.List(read.SortedSet(workers)) + " costs 5 seconds"},
+			Details: []string{
+				"A delivery is delayed by 5 seconds each time it goes to " + phrase.List(read.SortedSet(workers)) + ".",
+			},
 		}))
 	}
 	return found
@@ -105,10 +107,10 @@ func firedElsewhere(s *read.State) (found []Finding) {
 		}
 		found = append(found, about(r, Finding{
 			Kind: DifferentReceivers,
-			What: fmt.Sprintf("%s misses the events %s of %s, where it is not declared",
+			What: fmt.Sprintf("%s isn't getting the %s events fired by %s, where it isn't declared",
 				r.Name, phrase.List(read.SortedSet(events)), phrase.List(read.SortedSet(processes))),
 			Remedy: Remedy{
-				Advice:  "set Subscribe or declare it there, and then replay these events; this lists the processes:",
+				Advice:  "Declare the receiver there or set Subscribe, then replay the missed events. To list the processes:",
 				Command: command.Processes,
 			},
 		}))

@@ -24,7 +24,7 @@ var failedKind = definition{
 	RetriesFailed: true,
 	Reporters:     []reporter{failed},
 	Unless:        func(v Verdict, f Finding) bool { return v.Causes[f.Receiver()].Kind == Failing },
-	Remedy:        forReceiver("when the cause is removed, run them again:", command.RetryFailed),
+	Remedy:        forReceiver("Once you have fixed the cause, retry them:", command.RetryFailed),
 	Buttons:       failedButtons,
 }
 
@@ -56,7 +56,7 @@ func failed(s *read.State) (found []Finding) {
 		}
 		found = append(found, about(r, Finding{
 			Kind: Failed, Since: r.FailedAt, Deliveries: r.Failed,
-			What: fmt.Sprintf("%s to %s failed for good, the last one at %s",
+			What: fmt.Sprintf("%s to %s failed for good, most recently at %s",
 				words.Count(r.Failed, "delivery", "deliveries"), r.Name, s.Clock(r.FailedAt)),
 			Details: []string{phrase.Brief(r.FailedWith)},
 		}))

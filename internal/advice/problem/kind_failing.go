@@ -120,29 +120,30 @@ func hasPausedKeyAfter(r *read.Receiver, minute time.Time) bool {
 	})
 }
 
+const retryWithoutBackoff = "Once you have fixed the cause, skip the backoff and retry now:"
+
 func remedyForStreak(r *read.Receiver, k streak, down bool) Remedy {
 	// The number is that of the table. The streak's is older, and includes those that were retried or cancelled since.
 	gaveUp := words.Count(r.Failed, "delivery", "deliveries") + " failed for good"
 	if r.Failed == 0 {
-		gaveUp = "deliveries failed for good"
+		gaveUp = "Some deliveries failed for good"
 	}
 	retry := command.RetryNow(r.Key)
 	switch {
 	case k.gaveUp > 0 && stored.OfOutbox(r.Key): // a pause would stop all kinds of tasks
-		return Remedy{Advice: gaveUp + "; this shows which ones:", Command: command.List(waybill.Failed, r.Key)}
+		return Remedy{Advice: gaveUp + ". To list them:", Command: command.List(waybill.Failed, r.Key)}
 	case k.gaveUp > 0 && down:
 		return Remedy{
-			Advice: gaveUp + ", and more will; pause it until it works again:", Command: command.PauseWhileDown(r.Key),
+			Advice:  gaveUp + ", and more will follow. Pause the receiver until its destination is back:",
+			Command: command.PauseWhileDown(r.Key),
 		}
 	case k.gaveUp > 0:
-		return Remedy{Advice: gaveUp + "; when the cause is removed, send them all again:", Command: retry}
+		return Remedy{Advice: gaveUp + ". Once you have fixed the cause, retry them all:", Command: retry}
 	case down:
 		waiting := words.Count(r.Waiting+r.Retrying, "delivery is waiting", "deliveries are waiting")
-		return Remedy{Advice: waiting + "; when it works again, send them at once:", Command: retry}
-	case r.Retrying == 1:
-		return Remedy{Advice: "when the cause is removed, send it at once:", Command: retry}
+		return Remedy{Advice: waiting + ". Once the destination is back, skip the backoff and retry now:", Command: retry}
 	}
-	return Remedy{Advice: "when the cause is removed, send them at once:", Command: retry}
+	return Remedy{Advice: retryWithoutBackoff, Command: retry}
 }
 
 func silentEndpoints(s *read.State, open []*read.Receiver) (found []Finding) {
@@ -153,11 +154,11 @@ func silentEndpoints(s *read.State, open []*read.Receiver) (found []Finding) {
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, Finding{
 			Kind: Failing, Since: since, Deliveries: deliveries, RetryNow: true,
-			What: fmt.Sprintf("%d endpoints of %s fail, and no webhook has arrived for %s: %s",
+			What: fmt.Sprintf("%d endpoints of %s are failing, and no webhook has been delivered for %s: %s",
 				len(r.DownEndpoints), r.Name, phrase.Span(read.OverdueAfter), wait),
 			Details: []string{phrase.Brief(r.LastError)},
 			Remedy: Remedy{
-				Advice:  "check your own network and proxy; when they work, send the deliveries at once:",
+				Advice:  "Check your own network and proxy. Once they work, skip the backoff and retry now:",
 				Command: command.RetryNow(r.Key),
 			},
 		}))
@@ -177,7 +178,7 @@ func refusals(s *read.State, open []*read.Receiver) (found []Finding) {
 			What:    keepFailing(r.Retrying, r) + ", the oldest since " + s.Clock(r.FailingSince),
 			Details: []string{phrase.Brief(r.LastError)},
 			Remedy: Remedy{
-				Advice:  "see `" + list + "`; when the cause is removed, send them at once:",
+				Advice:  "See what is failing with `" + list + "`. " + retryWithoutBackoff,
 				Command: command.RetryNow(r.Key),
 			},
 		}))
@@ -190,9 +191,9 @@ func failingButtons(f Finding) []Button {
 	if f.Receiver() == "" {
 		return []Button{errors}
 	}
-	retry := Button{"Retry the failed ones", f.page("retry", ""), Operators}
+	retry := Button{"Retry failed deliveries", f.page("retry", ""), Operators}
 	if f.RetryNow {
-		retry = Button{"Send the waiting ones now", f.page("retry", "status:pending"), Operators}
+		retry = Button{"Retry pending deliveries now", f.page("retry", "status:pending"), Operators}
 	}
 	if !f.Down { // a pause would also stop the deliveries that succeed
 		return []Button{errors, retry}

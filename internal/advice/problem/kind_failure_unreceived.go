@@ -23,7 +23,7 @@ var failureUnreceivedKind = definition{
 	Meaning:   "Deliveries have failed for good, and their failure event either couldn't be fired or has no receiver.",
 	Reads:     unreceivedEvents,
 	Reporters: []reporter{unreceived},
-	Remedy: forReceiver("remove the cause and run them again; each one that fails again fires its event:",
+	Remedy: forReceiver("Fix the cause, then retry the deliveries. Any that fail again will fire the failure event:",
 		retryUnreceived),
 	Buttons: unreceivedButtons,
 }
@@ -43,7 +43,7 @@ func unreceived(s *read.State) (found []Finding) {
 		found = append(found, Finding{
 			Kind: FailureUnreceived, Receivers: []string{key}, Lane: s.LaneOf(key),
 			Since: u.Since, Deliveries: u.Deliveries,
-			What: fmt.Sprintf("no receiver got the failure event of %s to %s, the oldest from %s",
+			What: fmt.Sprintf("no receiver got the failure event for %s to %s; the oldest failed at %s",
 				words.Count(u.Deliveries, "delivery", "deliveries"), stored.ShownName(key), s.Clock(u.Since)),
 			Details: []string{phrase.Brief(reason)},
 		})

@@ -14,7 +14,8 @@ var fallbackKind = definition{
 	Kind:      Fallback,
 	Meaning:   "The main queue isn't working, so relays are using the fallback queue.",
 	Reporters: []reporter{fallback},
-	Remedy: always("deliveries continue: repair the queue's server, and relays return to it by themselves:",
+	Remedy: always("Deliveries are still going out. Fix the main queue's server, and the relays will switch back "+
+		"automatically. To watch for that:",
 		command.WatchStatus),
 }
 
@@ -31,7 +32,7 @@ func fallback(s *read.State) []Finding {
 	}
 	return []Finding{{
 		Kind: Fallback, Lane: single(lanes),
-		What:    fmt.Sprintf("the first queue is down or slow, so messages of %s go to the fallback", s.ListLanes(lanes...)),
+		What:    fmt.Sprintf("the main queue is down or slow, so the fallback queue is in use for %s", s.ListLanes(lanes...)),
 		Details: []string{reason},
 	}}
 }

@@ -19,7 +19,8 @@ var flowIgnoredKind = definition{
 		" a key.",
 	Reads:     keylessRuns,
 	Reporters: []reporter{ignoredFlows, keyless},
-	Remedy:    always("deploy the same declaration in the programs with relays; this lists them:", command.Processes),
+	Remedy: always("Deploy the same declaration to the programs that run relays. To list the processes:",
+		command.Processes),
 }
 
 func ignoredFlows(s *read.State) (found []Finding) {
@@ -60,9 +61,10 @@ func keyless(s *read.State) (found []Finding) {
 	for _, r := range read.Where(s.Receivers, func(r *read.Receiver) bool { return runs[r.Key] > 0 }) {
 		found = append(found, about(r, Finding{
 			Kind: FlowIgnored,
-			What: fmt.Sprintf("no event of %s has a key: %d have run without one", r.Name, runs[r.Key]),
+			What: fmt.Sprintf("the key function of %s never returns a key: %d deliveries have run without one",
+				r.Name, runs[r.Key]),
 			Remedy: Remedy{
-				Advice:  "correct Flow.Key (flow.by in the file), or remove it; this lists the last deliveries:",
+				Advice:  "Fix or remove Flow.Key (flow.by in the receivers file). To list the latest deliveries:",
 				Command: command.ListNewest(r.Key),
 			},
 		}))

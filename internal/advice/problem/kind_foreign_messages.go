@@ -16,7 +16,7 @@ var foreignMessagesKind = definition{
 	Kind:      ForeignMessages,
 	Meaning:   "A lane's queue contains messages from another program or another store.",
 	Reporters: []reporter{foreignMessages, foreignRelays},
-	Remedy:    always("declare the lane with its own queue, and then check:", command.WatchStatus),
+	Remedy:    always("Give the lane a queue of its own, then check that the problem clears:", command.WatchStatus),
 }
 
 // foreignMessages finds lanes that share their queue. The other program's workers can take
@@ -26,7 +26,7 @@ func foreignMessages(s *read.State) (found []Finding) {
 		if depth := s.Queues[lane.Name].Depth; lane.Foreign || (depth != nil && depth.Foreign) {
 			found = append(found, Finding{
 				Kind: ForeignMessages, Lane: lane.Name,
-				What: fmt.Sprintf("the queue of lane %s has messages of another program, which workers leave there",
+				What: fmt.Sprintf("the queue of lane %s contains another program's messages, which Waybill's workers leave alone",
 					lane.Name),
 			})
 		}
@@ -50,10 +50,10 @@ func foreignRelays(s *read.State) []Finding {
 	}
 	return []Finding{{
 		Kind:    ForeignMessages,
-		What:    "another store uses the same queue, so the deliveries of both are late",
-		Details: []string{"its messages come from the relay " + phrase.Brief(strings.Join(read.SortedSet(relays), ", "))},
+		What:    "another Waybill database is using the same queue, which delays the deliveries of both",
+		Details: []string{"Its messages come from the relay " + phrase.Brief(strings.Join(read.SortedSet(relays), ", "))},
 		Remedy: Remedy{
-			Advice:  "nothing is lost: give each store " + own + ", and then check:",
+			Advice:  "Nothing is lost. Give each installation " + own + ", then check that the problem clears:",
 			Command: command.WatchStatus,
 		},
 	}}

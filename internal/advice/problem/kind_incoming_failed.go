@@ -14,7 +14,7 @@ var incomingFailedKind = definition{
 	Kind:      IncomingFailed,
 	Meaning:   "Some rows that were inserted with SQL can't be fired.",
 	Reporters: []reporter{failedIncoming},
-	Remedy: always("relays try them each minute: remove the cause, or delete them; this lists them:",
+	Remedy: always("Relays retry these rows every minute. Fix the cause, or delete the rows. To list them:",
 		"bridge incoming --failed"),
 	Buttons: failedIncomingButtons,
 }
@@ -26,7 +26,7 @@ func failedIncoming(s *read.State) []Finding {
 	}
 	return []Finding{{
 		Kind: IncomingFailed, Since: rows.FailedSince, Deliveries: rows.Failed,
-		What: fmt.Sprintf("%s cannot be fired, the oldest since %s",
+		What: fmt.Sprintf("%s can't be fired; the oldest has been failing since %s",
 			words.Count(rows.Failed, "incoming row", "incoming rows"), s.Clock(rows.FailedSince)),
 		Details: []string{phrase.Brief(rows.Error)},
 	}}

@@ -33,8 +33,8 @@ func lateIncoming(s *read.State) []Finding {
 	cause, remedy := whyNotFired(s)
 	return []Finding{{
 		Kind: IncomingLate, Since: rows.WaitingSince, Deliveries: rows.Waiting,
-		What: fmt.Sprintf("%s, the oldest since %s",
-			words.Count(rows.Waiting, "incoming row waits", "incoming rows wait"), s.Clock(rows.WaitingSince)),
+		What: fmt.Sprintf("%s waiting to be fired, the oldest since %s",
+			words.Count(rows.Waiting, "incoming row is", "incoming rows are"), s.Clock(rows.WaitingSince)),
 		Details: []string{cause},
 		Remedy:  remedy,
 	}}
@@ -47,8 +47,8 @@ func whyNotFired(s *read.State) (cause string, remedy Remedy) {
 		switch {
 		case process.Queue == nil: // a worker
 		case process.Queue.Incoming:
-			return "relays do not keep up, or cannot fire them", Remedy{
-				Advice:  "nothing is lost, and the logs of relays have details; this lists the rows:",
+			return "The relays either can't keep up or can't fire these rows.", Remedy{
+				Advice:  "Nothing is lost. Check the relays' logs for details. To list the rows:",
 				Command: command.Incoming,
 			}
 		case !slices.ContainsFunc(process.Queue.Receivers, stored.OfOutbox):
@@ -56,10 +56,10 @@ func whyNotFired(s *read.State) (cause string, remedy Remedy) {
 		}
 	}
 	if len(old) > 0 {
-		return "only relays of an older release run, and they do not see these rows: " + phrase.List(read.SortedSet(old)),
-			Remedy{Advice: "upgrade one; this lists the versions:", Command: command.Processes}
+		return "All running relays are from an older release that can't see these rows: " + phrase.List(read.SortedSet(old)),
+			Remedy{Advice: "Upgrade at least one of them. To see each process's version:", Command: command.Processes}
 	}
-	return "no running relay can fire them", Remedy{Advice: "start one:", Command: command.RelayAll}
+	return "There is no running relay that can fire them.", Remedy{Advice: "Start one:", Command: command.RelayAll}
 }
 
 func showIncoming(Finding) []Button { return []Button{{"Show the rows", "incoming", Everyone}} }

@@ -40,10 +40,10 @@ func stuck(s *read.State, open []*read.Receiver) (found []Finding) {
 		}
 		found = append(found, causeOf(r, Finding{
 			Kind: Late, Since: r.Oldest, Deliveries: max(1, r.Waiting+r.Retrying), Stalled: true,
-			What:    fmt.Sprintf("deliveries to %s make no progress, the oldest due since %s", r.Name, s.Clock(r.Oldest)),
+			What:    fmt.Sprintf("deliveries to %s are stuck: the oldest has been due since %s", r.Name, s.Clock(r.Oldest)),
 			Details: []string{cause},
 			Remedy: Remedy{
-				Advice:  "nothing is lost, and the logs have details; this lists them:",
+				Advice:  "Nothing is lost. Check the logs for details. To list the deliveries:",
 				Command: command.List(status, r.Key),
 			},
 		}))
@@ -76,10 +76,10 @@ func causeOn(s *read.State, row store.Delivery) string {
 	case read.IsNotRun(row.LastError):
 		return phrase.Brief(row.LastError)
 	case row.LostRuns > 1: // one killed worker is no problem
-		return fmt.Sprintf("%d runs of delivery %d ended without an outcome: workers crash, or cannot record it",
-			row.LostRuns, row.ID)
+		return fmt.Sprintf("Delivery %d has run %d times without a recorded outcome. "+
+			"Workers are either crashing or unable to record it.", row.ID, row.LostRuns)
 	case row.Status == waybill.Running && age >= read.PersistentAfter:
-		return fmt.Sprintf("%s left delivery %d without an outcome, with a lease until %s",
+		return fmt.Sprintf("%s never recorded an outcome for delivery %d, and its lease doesn't expire until %s.",
 			phrase.ProcessName(row.ClaimedBy), row.ID, s.Clock(row.LeaseEndsAt))
 	}
 	return ""
@@ -97,13 +97,16 @@ func missingStep(s *read.State, r *read.Receiver) (waybill.Status, string) {
 	switch {
 	case queueStalls && s.IsOlder(r.QueuedSince, read.PersistentAfter):
 		return waybill.Queued, cmp.Or(queueError(s, r.Lane),
-			"no worker takes their messages: the queue is paused or loses them, or workers cannot use it or the rows")
+			"No worker is picking them up. Either the queue is paused or is losing messages, "+
+				"or the workers can't use the queue or the deliveries' rows.")
 	case hasOtherWait || !s.IsOlder(r.PendingSince, read.PersistentAfter):
 		return "", ""
 	case s.WaitsFor(r, read.RestartTime):
-		return waybill.Pending, "no relay claims them: their rows are locked, or the database or the queue refuses them"
+		return waybill.Pending, "No relay is picking them up. Either their rows are locked, " +
+			"or the database or the queue is rejecting them."
 	}
-	return waybill.Pending, "they are released again and again: the queue rejects their messages, or workers cannot run them"
+	return waybill.Pending, "They keep going back to pending. Either the queue is rejecting their messages, " +
+		"or the workers can't run them."
 }
 
 // messageTime is how long a message may take from its claim to its take, if no other message is ahead of it.
@@ -124,7 +127,7 @@ func lostMessages(s *read.State, open []*read.Receiver) []Finding {
 		Kind: Late, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries,
 		What: fmt.Sprintf("the queue has probably lost messages for %s: %s", phrase.Receivers(keys), wait),
 		Remedy: Remedy{
-			Advice:  "no delivery is lost: each is sent again when its queue lease ends; watch them go out:",
+			Advice:  "No deliveries are lost. Each will be queued again when its queue lease expires. To watch them go out:",
 			Command: command.WatchStatus,
 		},
 	}}
@@ -168,7 +171,7 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 		hasLong = hasLong || hasLongRun(s, r)
 	}
 	slots, busy := s.Slots(lane)
-	remedy := Remedy{Advice: "this shows who holds them:", Command: command.Running}
+	remedy := Remedy{Advice: "To see what is occupying the slots:", Command: command.Running}
 	if (busy >= slots || hasShare) && !hasLong {
 		remedy = moreWorkers(s, lane, keys[0])
 	}
@@ -176,7 +179,7 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 	return Finding{
 		Kind: Late, Receivers: keys, Explains: keys, Lane: lane, Since: since, Deliveries: deliveries,
 		What:    fmt.Sprintf("%s %s late: %s", phrase.Receivers(keys), verb, wait),
-		Details: []string{fmt.Sprintf("%s; %d of %d slots of the lane are busy", ratesText(in, done), busy, slots)},
+		Details: []string{fmt.Sprintf("%s The lane is using %d of its %d worker slots.", ratesText(in, done), busy, slots)},
 		Remedy:  remedy,
 	}
 }
@@ -184,13 +187,13 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 // moreWorkers advises "bridge worker" only if the lane has such a process. That command cannot serve an outbox,
 // a queue inside one process, or a lane that runs in its relay.
 func moreWorkers(s *read.State, lane, receiver string) Remedy {
-	const advice = "all runs are short, so %s helps, unless the destination is at its limit"
+	const advice = "All runs are short, so %s will help, unless the destination is already at its limit."
 	if stored.OfOutbox(receiver) {
 		more := "another process of your program"
 		if stored.AsynqQueue(receiver) != "" {
 			more = "another Asynq server or a higher Concurrency"
 		}
-		return Remedy{Advice: fmt.Sprintf(advice, more) + "; this shows the slots:", Command: command.Processes}
+		return Remedy{Advice: fmt.Sprintf(advice, more) + " To see each process's slots:", Command: command.Processes}
 	}
 	relays := map[string]bool{}
 	for _, relay := range s.RelaysOfLane(lane) {
@@ -200,9 +203,9 @@ func moreWorkers(s *read.State, lane, receiver string) Remedy {
 		return p.Kind == "worker" && slices.Contains(p.Lanes, lane) && !relays[phrase.ProcessName(p.ID)]
 	}
 	if slices.ContainsFunc(s.Processes, isAlone) {
-		return Remedy{Advice: fmt.Sprintf(advice, "another worker") + ":", Command: command.Start("worker", lane)}
+		return Remedy{Advice: fmt.Sprintf(advice, "another worker") + " To start one:", Command: command.Start("worker", lane)}
 	}
-	return Remedy{Advice: fmt.Sprintf(advice, "another process") + ":", Command: command.Run}
+	return Remedy{Advice: fmt.Sprintf(advice, "another process") + " To start one:", Command: command.Run}
 }
 
 // overdue reports the overdue work for which no cause is known.
@@ -217,7 +220,7 @@ func overdue(s *read.State, open []*read.Receiver) (found []Finding) {
 			What:    fmt.Sprintf("deliveries to %s are overdue: the oldest has been due since %s", r.Name, s.Clock(since)),
 			Details: []string{phrase.Brief(r.LastError)},
 			Remedy: Remedy{
-				Advice:  "nothing is lost, and `bridge show` says why one of them waits; this lists them:",
+				Advice:  "Nothing is lost. Use `bridge show` on one of them to see why it is waiting. To list them:",
 				Command: command.List(oldestStatus(r), r.Key),
 			},
 		}))

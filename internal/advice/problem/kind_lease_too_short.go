@@ -19,7 +19,7 @@ var leaseTooShortKind = definition{
 	Meaning:   "One in ten messages only reaches a worker after its lease has expired.",
 	Reads:     rulesChanged,
 	Reporters: []reporter{shortLeases},
-	Remedy: forLane("they are sent twice, which wastes the time of workers; this measures the lease that the lane needs:",
+	Remedy: forLane("These messages are sent twice, which wastes the workers' time. To measure how long the lease should be:",
 		sizeLane),
 	Buttons: sizingButton,
 }
@@ -66,7 +66,7 @@ func shortLeases(s *read.State) (found []Finding) {
 		if expired >= atLeast && expired*10 >= taken {
 			found = append(found, Finding{
 				Kind: LeaseTooShort, Lane: lane.Name, Deliveries: expired,
-				What: fmt.Sprintf("%s of %s in %s came after their lease had expired",
+				What: fmt.Sprintf("%s of %s in %s only reached a worker after their lease had expired",
 					words.Grouped(expired), words.Count(taken, "message", "messages"), s.ListLanes(lane.Name)),
 			})
 		}

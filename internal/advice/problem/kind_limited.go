@@ -18,7 +18,8 @@ var limitedKind = definition{
 	Kind:    Limited,
 	Meaning: "Deliveries have been waiting for 5 minutes because of a limit, and the backlog is growing.",
 	Reads:   justFreed,
-	Remedy:  forReceiver("more workers do not help; this shows the limits, and its flags change them:", command.Limits),
+	Remedy: forReceiver("Adding workers won't help. This command shows the limits, and has flags to change them:",
+		command.Limits),
 	Buttons: showLimits,
 }
 
@@ -48,14 +49,14 @@ func limited(s *read.State, open []*read.Receiver) (found []Finding) {
 		}
 		grows := Finding{
 			Kind: Limited, Since: r.WaitsSince, Deliveries: r.Waits.Limited,
-			What: fmt.Sprintf("the backlog of %s grows: %s", r.Name, r.Waits.Text),
+			What: fmt.Sprintf("the backlog of %s is growing: %s", r.Name, r.Waits.Text),
 		}
 		if r.InPerMinute != nil {
 			grows.Details = []string{ratesText(*r.InPerMinute, r.DonePerMinute)}
 		}
 		if r.Waits.Reason == flow.Order || r.Waits.Reason == flow.Deferred {
 			grows.Remedy = Remedy{
-				Advice:  "more workers do not help, but shorter runs or more keys do; this shows the runs:",
+				Advice:  "Adding workers won't help, but shorter runs or more distinct keys will. To see what is running:",
 				Command: command.Running,
 			}
 		}

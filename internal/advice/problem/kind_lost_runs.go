@@ -21,7 +21,8 @@ var lostRunsKind = definition{
 	Unless: func(v Verdict, _ Finding) bool { // a crashing worker would only lose them again
 		return v.has(Crashing) || v.has(WritesRefused)
 	},
-	Remedy: forReceiver("a worker that is only cut off could still be running them; if it is gone, free them now:",
+	Remedy: forReceiver("A worker that has only lost its connection may still be running them. "+
+		"If you are sure that it is gone, release them now:",
 		retryLost),
 	Buttons: lostButtons,
 }
@@ -46,15 +47,15 @@ func lostRuns(s *read.State, open []*read.Receiver) (found []Finding) {
 		if len(ids) == 0 {
 			continue
 		}
-		which := "delivery " + ids[0] + " runs again at "
+		which := "Delivery " + ids[0] + " will run again at "
 		if len(ids) > 1 {
-			which = "deliveries " + phrase.List(ids) + " run again by "
+			which = "Deliveries " + phrase.List(ids) + " will run again by "
 		}
 		found = append(found, about(r, Finding{
 			Kind: LostRuns, Explains: explains, Since: since, Deliveries: int64(len(ids)),
-			What: fmt.Sprintf("%s was killed or could no longer write to the database during %s of %s",
-				phrase.List(read.SortedSet(workers)), words.Count(len(ids), "run", "runs"), r.Name),
-			Details: []string{which + s.Clock(restart) + ", when the lease ends"},
+			What: fmt.Sprintf("%s was killed or lost write access to the database while running %s to %s",
+				phrase.List(read.SortedSet(workers)), words.Count(len(ids), "delivery", "deliveries"), r.Name),
+			Details: []string{which + s.Clock(restart) + ", when the lease expires."},
 		}))
 	}
 	return found
@@ -67,7 +68,7 @@ func lostButtons(f Finding) []Button {
 	form := f.form()
 	form.Set("lost", "true")
 	return []Button{
-		{"Free the runs", "retry?" + form.Encode(), Operators},
-		{"Show the runs", f.page("deliveries", "status:running"), Everyone},
+		{"Release lost runs", "retry?" + form.Encode(), Operators},
+		{"Show running deliveries", f.page("deliveries", "status:running"), Everyone},
 	}
 }

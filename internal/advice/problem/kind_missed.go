@@ -31,8 +31,8 @@ var missedPrunedKind = definition{
 	Meaning: "A receiver has missed events, and you can't replay them, because they or their payloads have been " +
 		"deleted.",
 	Reporters: []reporter{missedEvents(missed.MissedPruned)},
-	Remedy: dismissAfter("no replay can deliver them: set Subscribe (subscribe: true), " +
-		"repair the destination from your own data, and then dismiss this:"),
+	Remedy: dismissAfter("These events can't be replayed. Set Subscribe (subscribe: true) so that this doesn't happen again, " +
+		"repair the destination from your own data, then dismiss this problem:"),
 	Buttons: dismissButton,
 }
 
@@ -43,8 +43,8 @@ var unorderedKind = definition{
 	Meaning: "Some deliveries to an ordered receiver don't have a key, because the program that fired them doesn't " +
 		"declare the order.",
 	Reporters: []reporter{missedEvents(missed.Unordered)},
-	Remedy: dismissAfter("declare the same order in the program that fired them, or remove the receiver there and " +
-		"set Subscribe; check the destination, and then dismiss this:"),
+	Remedy: dismissAfter("In the program that fired them, either declare the same order, or remove the receiver and " +
+		"use Subscribe instead. Check the destination's data, then dismiss this problem:"),
 	Buttons: dismissButton,
 }
 
@@ -107,31 +107,30 @@ func describeMisses(s *read.State, kind missed.Kind, group *missGroup) Finding {
 	if group.partial {
 		count = "at least " + count
 	}
-	got := "no delivery"
+	what := "%s missed %s since %s, most recently %s %d"
 	var details []string
 	var otherwise string
 	switch kind {
 	case missed.Unordered:
-		got = "a delivery without a key, and so without order,"
+		what = "%s got %s without a key since %s, so their order isn't guaranteed; the latest is %s %d"
 	case missed.MissedPruned:
-		details = append(details, "a prune has deleted them or their payloads")
+		details = append(details, "The events or their payloads have since been pruned.")
 	case missed.Missed:
 		if absent := slices.DeleteFunc(slices.Clone(group.receivers), s.Declares); len(absent) > 0 {
-			details = append(details, "no running process declares "+absent[0])
-			otherwise = "if it is removed, use `" + dismissEvents(string(kind), absent[0]) + "`"
+			details = append(details, "No running process declares "+absent[0]+".")
+			otherwise = "If you removed that receiver on purpose, run `" + dismissEvents(string(kind), absent[0]) + "`"
 		}
 	}
 	return Finding{
 		Kind: Kind(kind), Receivers: group.receivers, Since: group.since, Deliveries: int64(len(group.events)),
-		What: fmt.Sprintf("%s got %s for %s since %s, the last one is %s %d",
-			phrase.List(group.receivers), got, count, s.Clock(group.since), newest.Event, newest.EventID),
+		What:    fmt.Sprintf(what, phrase.List(group.receivers), count, s.Clock(group.since), newest.Event, newest.EventID),
 		Details: details, Otherwise: otherwise,
 	}
 }
 
 func replayMissed(f Finding) Remedy {
-	const advice = "the program that fired them does not declare every receiver: " +
-		"set Subscribe (subscribe: true) or declare them there, and then create the deliveries:"
+	const advice = "The program that fired these events doesn't declare every receiver. " +
+		"Declare the missing ones there or set Subscribe (subscribe: true), then replay the events:"
 	return Remedy{advice, forEach(f, func(receiver string) string { return replay(receiver, f.Since) })}
 }
 

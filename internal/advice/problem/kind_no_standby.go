@@ -14,7 +14,7 @@ var noStandbyKind = definition{
 	Kind:    NoStandby,
 	Meaning: "PostgreSQL isn't confirming commits, because a synchronous standby isn't responding.",
 	Effect:  StopsClaims,
-	Remedy: always("nothing is lost: start the standby, or change the setting; this lists the connected ones:",
+	Remedy: always("Nothing is lost. Start the standby, or change that setting. To list the connected standbys:",
 		command.PSQL("SELECT application_name, state, sync_state FROM pg_stat_replication")),
 	Buttons: showDeliveries,
 }
@@ -28,7 +28,7 @@ func noStandby(s *read.State, open []*read.Receiver) []Finding {
 	since, deliveries, wait := wait(s, open...)
 	return []Finding{{
 		Kind: NoStandby, Explains: read.KeysOf(open), Since: since, Deliveries: deliveries,
-		What:    "commits wait for a synchronous standby that does not answer: " + wait,
+		What:    "commits are blocked by a synchronous standby that isn't responding: " + wait,
 		Details: []string{phrase.Brief(fmt.Sprintf("synchronous_standby_names = '%s'", setting))},
 	}}
 }

@@ -16,7 +16,7 @@ var oldRelayKind = definition{
 		" ignoring a paused key or schedule.",
 	Reporters: []reporter{ignoredPauses},
 	Effect:    StopsClaims,
-	Remedy:    always("upgrade it; this lists the versions:", command.Processes),
+	Remedy:    always("Upgrade that relay. To see each process's version:", command.Processes),
 	Buttons:   showDeliveries,
 }
 
@@ -29,17 +29,17 @@ func oldRelays(s *read.State, open []*read.Receiver) (found []Finding) {
 			continue
 		}
 		keys := read.KeysOf(receivers)
-		effect := "it can exceed their limits, and never claims deliveries that wait for their turn"
+		effect := "That relay can exceed the limits, and never picks up deliveries that are waiting behind other keys."
 		since, deliveries, wait := wait(s, receivers...)
 		var explains []string
 		if len(old) == lane.Relays {
 			explains = read.KeysOf(read.Where(open, hasFlow))
-			effect = "no other relay runs, and " + effect + ": " + wait
+			effect += " No newer relay is running: " + wait + "."
 		}
 		found = append(found, Finding{
 			Kind: OldRelay, Receivers: keys, Explains: explains, Lane: lane.Name,
 			Since: since, Deliveries: deliveries,
-			What: fmt.Sprintf("a relay of an older release ignores the order and the limits of %s: %s",
+			What: fmt.Sprintf("a relay from an older release is ignoring the order and limits of %s: %s",
 				phrase.Receivers(keys), phrase.List(old)),
 			Details: []string{effect},
 		})
@@ -65,6 +65,7 @@ func ignoredPauses(s *read.State) (found []Finding) {
 func ignoredPause(subject string, relays []string) Finding {
 	return Finding{
 		Kind: OldRelay,
-		What: fmt.Sprintf("a relay of an older release ignores the pause of %s: %s", subject, phrase.List(relays)),
+		What: fmt.Sprintf("%s is paused, but a relay from an older release is ignoring the pause: %s",
+			subject, phrase.List(relays)),
 	}
 }

@@ -19,6 +19,8 @@ var pausedKind = definition{
 	Buttons:   resumeButton,
 }
 
+const resumeAdvice = ". If you no longer need the pause, end it:"
+
 // isForgotten reports whether an operator's pause is so old that it counts as a problem.
 func isForgotten(s *read.State, since time.Time) bool {
 	return s.Age(since) >= read.RecentTime || s.IsAhead(since)
@@ -44,7 +46,7 @@ func forgottenPauses(s *read.State) (found []Finding) {
 			Kind: Paused, Receivers: []string{pause.Receiver}, Lane: pause.Lane,
 			Since: pause.Since, Deliveries: deliveries,
 			What:   pausedText(s, subject, pause.Since, pause.By, pause.Reason),
-			Remedy: Remedy{Advice: wait + "; if the reason is gone:", Command: s.ResumeCommand(pause)},
+			Remedy: Remedy{Advice: wait + resumeAdvice, Command: s.ResumeCommand(pause)},
 		})
 	}
 	return found
@@ -60,7 +62,7 @@ func forgottenKeyPauses(s *read.State) (found []Finding) {
 				Kind: Paused, Since: pause.Since, Deliveries: pause.Waiting, Target: pause.Target,
 				What: pausedText(s, phrase.KeyOf(r.Key, pause.Target), pause.Since, pause.By, pause.Reason),
 				Remedy: Remedy{
-					Advice:  words.Count(pause.Waiting, "delivery is", "deliveries are") + " waiting; if the reason is gone:",
+					Advice:  words.Count(pause.Waiting, "delivery is", "deliveries are") + " waiting" + resumeAdvice,
 					Command: pause.Fix,
 				},
 			}))

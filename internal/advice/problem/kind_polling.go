@@ -15,7 +15,7 @@ var pollingKind = definition{
 	Kind:      Polling,
 	Meaning:   "A relay isn't getting notifications, for some reason other than a connection pooler.",
 	Reporters: []reporter{polling},
-	Remedy:    always("nothing is lost: remove the cause; this lists the relays:", command.Processes),
+	Remedy:    always("Nothing is lost. Fix the cause to get rid of the delay. To list the relays:", command.Processes),
 }
 
 // polling finds relays that should get notifications and do not. Behind a pooler in
@@ -33,7 +33,7 @@ func polling(s *read.State) []Finding {
 	}
 	return []Finding{{
 		Kind: Polling, Lane: single(lanes),
-		What: fmt.Sprintf("relays of %s get no notifications, so deliveries begin up to a second later",
+		What: fmt.Sprintf("the relays of %s aren't getting database notifications, so deliveries start up to a second late",
 			s.ListLanes(lanes...)),
 		Details: []string{reason},
 	}}

@@ -17,7 +17,8 @@ var poolFullKind = definition{
 		"MySQL, the server has reached `max_connections`, or has been refusing a process's new connections for 15" +
 		" seconds.",
 	Reporters: []reporter{fullPools, fullServer},
-	Remedy: always("nothing is lost: raise its pool_max_conns, or find what holds the connections; then check:",
+	Remedy: always("Nothing is lost. Raise pool_max_conns, or find out what is holding the connections. "+
+		"Then check that the problem clears:",
 		command.WatchStatus),
 }
 
@@ -34,8 +35,8 @@ func fullPools(s *read.State) []Finding {
 	}
 	return []Finding{{
 		Kind:    PoolFull,
-		What:    "all connections of the pool stay in use in " + phrase.List(read.SortedSet(pools)),
-		Details: []string{"deliveries share one spare connection, and receivers that need the pool wait for it"},
+		What:    "the connection pool is exhausted in " + phrase.List(read.SortedSet(pools)),
+		Details: []string{"Deliveries are sharing one spare connection, and receivers that use the pool have to wait."},
 	}}
 }
 
@@ -50,15 +51,17 @@ func fullServer(s *read.State) []Finding {
 		}
 	}
 	found := Finding{Kind: PoolFull, Remedy: Remedy{
-		Advice: "processes connect by themselves when there is room; then check:", Command: command.WatchStatus,
+		Advice:  "Processes will reconnect automatically once connections are free. To watch for that:",
+		Command: command.WatchStatus,
 	}}
 	switch {
 	case reason != "":
-		found.What = "the database refuses new connections of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
+		found.What = "the database is refusing new connections from " +
+			cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
 		found.Details = []string{phrase.Brief(reason)}
 	case s.Database.FullAt > 0:
-		found.What = fmt.Sprintf("all %d connections of the database are in use", s.Database.FullAt)
-		found.Details = []string{"raise max_connections, or run fewer processes"}
+		found.What = fmt.Sprintf("all %d of the database's connections are in use", s.Database.FullAt)
+		found.Details = []string{"Raise max_connections, or run fewer processes."}
 	default:
 		return nil
 	}

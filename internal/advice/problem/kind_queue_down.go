@@ -16,7 +16,7 @@ var queueDownKind = definition{
 	Kind:    QueueDown,
 	Meaning: "Relays or workers can't use the queue.",
 	Effect:  StopsClaims,
-	Remedy:  always("nothing is lost: repair the queue, and watch them go out:", command.WatchStatus),
+	Remedy:  always("Nothing is lost. Fix the queue, then watch the backlog drain:", command.WatchStatus),
 	Buttons: showDeliveries,
 }
 

@@ -19,8 +19,9 @@ var quietKind = definition{
 	Kind: Quiet,
 	Meaning: "No events have arrived for an hour, although this time of day was busy on each of the last 3 days and a " +
 		"week ago.",
-	Reads:  unusuallyQuiet,
-	Remedy: forReceiver("check that the program still fires its events; these are the last ones:", command.ListNewest),
+	Reads: unusuallyQuiet,
+	Remedy: forReceiver("Check that your application is still firing these events. To list the latest deliveries:",
+		command.ListNewest),
 }
 
 // usualDeliveries is how many deliveries an hour must usually have, so that an hour without any is a problem.
@@ -63,7 +64,7 @@ func quiet(s *read.State, open []*read.Receiver) []Finding {
 	}
 	return []Finding{{
 		Kind: Quiet, Receivers: keys, Since: last,
-		What: fmt.Sprintf("nothing has arrived for %s since %s, although this hour is usually busy",
+		What: fmt.Sprintf("no events have arrived for %s since %s, although this time of day is usually busy",
 			phrase.Receivers(keys), s.Clock(last)),
 	}}
 }

@@ -22,9 +22,9 @@ func rowSecurity(s *read.State) []Finding {
 	return []Finding{{
 		Kind:    RowSecurity,
 		What:    phrase.Brief(s.Database.RowSecurity),
-		Details: []string{"hidden deliveries do not run, and can be missing from this status"},
+		Details: []string{"Hidden deliveries don't run, and may be missing from this status too."},
 		Remedy: Remedy{
-			Advice:  "nothing is lost: as the owner of the tables, let these roles see all rows:",
+			Advice:  "Nothing is lost. To let these roles see all rows, run this as the owner of the tables:",
 			Command: command.PSQL(s.Database.RowSecurityFix),
 		},
 	}}

@@ -18,8 +18,9 @@ var scheduleFailingKind = definition{
 		" always has the same dedupe key.",
 	Reporters: []reporter{stoppedSchedules},
 	Unless:    allWritesRefused,
-	Remedy:    always("remove the cause, and the latest time fires within about a minute:", command.Schedules),
-	Buttons:   showSchedules,
+	Remedy: always("Once you fix the cause, the schedule will fire for its latest missed time within about a minute. "+
+		"To list the schedules:", command.Schedules),
+	Buttons: showSchedules,
 }
 
 // stoppedSchedules finds the schedules that fire nothing.
@@ -44,17 +45,17 @@ func failingSchedules(s *read.State, failing []read.Schedule) Finding {
 	first := failing[0]
 	text := fmt.Sprintf("the schedule %s cannot start", first.Name)
 	if !first.DueSince.IsZero() {
-		text = fmt.Sprintf("the schedule %s has been due since %s, and does not fire", first.Name, s.Clock(first.DueSince))
+		text = fmt.Sprintf("the schedule %s was due at %s, but hasn't fired", first.Name, s.Clock(first.DueSince))
 	}
 	if len(failing) > 1 {
-		text += "; " + words.Count(len(failing)-1, "more fails", "more fail")
+		text += "; " + words.Count(len(failing)-1, "other schedule is", "other schedules are") + " failing too"
 	}
 	found := Finding{
 		Kind: ScheduleFailing, Since: first.DueSince, What: text, Details: []string{first.Failure},
 	}
 	if !first.Declared {
-		found.Otherwise = "if it is no longer needed, use `" + removeSchedule(first.Name) + "`"
-		found.Remedy = Remedy{Advice: "start its program; this lists what runs:", Command: command.Processes}
+		found.Otherwise = "If you no longer need it, run `" + removeSchedule(first.Name) + "`"
+		found.Remedy = Remedy{Advice: "Start the program that declares it. To see what is running:", Command: command.Processes}
 	}
 	return found
 }
@@ -65,13 +66,15 @@ func scheduleWithoutEffect(one read.Schedule) Finding {
 		What:    fmt.Sprintf("the schedule %s has no effect", one.Name),
 		Details: []string{phrase.Brief(one.Error)},
 		Remedy: Remedy{
-			Advice:  "correct the event's name, or declare a receiver in the programs with relays; this lists them:",
+			Advice: "Correct the event's name, or declare a receiver for it in the programs that run relays. " +
+				"To list the receivers:",
 			Command: command.Receivers,
 		},
 	}
 	if one.OneKey {
 		found.Remedy = Remedy{
-			Advice: "remove the dedupe key, or add the time to it; this lists the schedules:", Command: command.Schedules,
+			Advice:  "Remove the dedupe key, or include the scheduled time in it. To list the schedules:",
+			Command: command.Schedules,
 		}
 	}
 	return found

@@ -16,7 +16,8 @@ const SharedName Kind = "shared_name"
 var sharedNameKind = definition{
 	Kind:    SharedName,
 	Meaning: "Two services have a subscriber with the same name, so one of them is missing events.",
-	Remedy: always("give each its own name, without Rename, and replay what they lack; this lists the services:",
+	Remedy: always("Give each subscriber its own name (don't use Rename for this), then replay the missed events. "+
+		"To list the processes:",
 		command.Processes),
 }
 
@@ -28,12 +29,12 @@ func sharedNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 		}
 		keys := []string{shared.Receiver}
 		describe := func(p store.Process) string {
-			return fmt.Sprintf("%s has it for %s in %s",
+			return fmt.Sprintf("%s subscribes it to %s in %s",
 				phrase.ProcessName(p.ID), phrase.List(p.Queue.Subscribers[shared.Receiver]), s.ListLanes(p.Lanes...))
 		}
 		found = append(found, Finding{
 			Kind: SharedName, Receivers: keys, Explains: keys, Since: shared.Since,
-			What:    "two services have a subscriber named " + shared.Receiver + ", so one of them misses events",
+			What:    "two services have a subscriber named " + shared.Receiver + ", so one of them is missing events",
 			Details: []string{describe(shared.Relays[0]) + "; " + describe(shared.Relays[1])},
 		})
 	}

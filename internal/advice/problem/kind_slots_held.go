@@ -22,7 +22,7 @@ var slotsHeldKind = definition{
 	Meaning: "For 2 minutes, one receiver has been occupying slots that others need, or its runs are hanging long " +
 		"after their timeout.",
 	Effect:  NamesState,
-	Remedy:  always("workers keep a slot free for other receivers; this shows its runs:", command.Running),
+	Remedy:  always("Workers keep one slot free for other receivers. To see the slow runs:", command.Running),
 	Buttons: showDeliveries,
 }
 
@@ -43,7 +43,7 @@ func slotsHeld(s *read.State, open []*read.Receiver) (found []Finding) {
 		since, deliveries, wait := waitSinceDue(s, r)
 		held := Finding{
 			Kind: SlotsHeld, Since: since, Deliveries: deliveries,
-			What:    fmt.Sprintf("%s is slow and holds %d of %d slots: %s", r.Name, heldSlots(r), slots, wait),
+			What:    fmt.Sprintf("%s is slow and is occupying %d of %d worker slots: %s", r.Name, heldSlots(r), slots, wait),
 			Details: []string{phrase.Brief(reason)},
 		}
 		if len(keys) > 0 {
@@ -72,10 +72,10 @@ func hanging(s *read.State, open []*read.Receiver) (found []Finding) {
 		since, deliveries, wait := wait(s, heldUp...)
 		found = append(found, Finding{
 			Kind: SlotsHeld, Receivers: keys, Explains: read.KeysOf(heldUp), Since: since, Deliveries: deliveries,
-			What: fmt.Sprintf("runs of %s hang in %d of the %d slots of worker %s: %s",
+			What: fmt.Sprintf("runs of %s are hanging in %d of the %d slots of worker %s: %s",
 				phrase.Receivers(keys), total, worker.Slots, phrase.ProcessName(worker.ID), wait),
-			Details: []string{"they count as failed attempts, because the receiver does not return when its context ends"},
-			Remedy:  Remedy{Advice: "restart that worker to free the slots; this lists the processes:", Command: command.Processes},
+			Details: []string{"The receiver didn't return when its context was cancelled, so these runs count as failed attempts."},
+			Remedy:  Remedy{Advice: "Restart that worker to free the slots. To list the processes:", Command: command.Processes},
 		})
 	}
 	return found
@@ -110,7 +110,7 @@ func listSlowKeys(keys []slowKey) string {
 	for _, key := range keys {
 		shown = append(shown, fmt.Sprintf("%s (%d)", phrase.Brief(key.target), key.runs))
 	}
-	return "keys with long runs: " + phrase.List(shown)
+	return "Keys with long runs: " + phrase.List(shown)
 }
 
 // limitPerKey advises a concurrency per key if the slowest key has more than a tenth of the slots.
@@ -123,7 +123,7 @@ func limitPerKey(r *read.Receiver, slowest slowKey, slots int) Remedy {
 		return Remedy{}
 	}
 	return Remedy{
-		Advice:  "a concurrency per key leaves slots to the other keys, once these runs have ended:",
+		Advice:  "Limit the concurrency per key, so that other keys get slots once these runs have finished:",
 		Command: command.LimitEachKey(r.Key, perKey),
 	}
 }

@@ -29,7 +29,7 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 		if r.EndpointsFail || (!deferred && !postponed && !paused) {
 			continue
 		}
-		what := r.Name + " is throttled by its destination"
+		what := r.Name + " is being throttled by its destination"
 		reason := r.LastError
 		fix := command.RetryNow(r.Key)
 		if r.Pause != nil {
@@ -37,14 +37,14 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 			reason = r.Pause.Reason
 			fix = command.All(command.Resume(r.Lane, r.Key), fix)
 		} else if keys := r.Keys(flow.Deferred); keys > 0 {
-			what += ", for " + words.Count(keys, "key", "keys")
+			what += " for " + words.Count(keys, "key", "keys")
 		}
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, Finding{
 			Kind: Throttled, Since: since, Deliveries: deliveries, RetryNow: true,
 			What:    what + ": " + wait,
 			Details: []string{phrase.Brief(reason)},
-			Remedy:  Remedy{Advice: "nothing is lost; to try again now:", Command: fix},
+			Remedy:  Remedy{Advice: "Nothing is lost. To try again without waiting:", Command: fix},
 		}))
 	}
 	return found

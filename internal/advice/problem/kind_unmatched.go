@@ -45,11 +45,11 @@ func unmatched(s *read.State) (found []Finding) {
 			one.What += fmt.Sprintf("; it is one of %d such names", len(names))
 		}
 		if name.Pruned > 0 {
-			one.Details = []string{fmt.Sprintf("a prune has deleted %d of them or their payloads", name.Pruned)}
+			one.Details = []string{fmt.Sprintf("Pruning has since deleted %d of these events or their payloads.", name.Pruned)}
 		}
 		if name.Pruned == name.Events && !name.Partial {
 			one.Remedy = Remedy{
-				Advice:  "insert them again if they are needed, and dismiss this:",
+				Advice:  "Insert the rows again if you still need them, then dismiss this problem:",
 				Command: dismissUnmatched(name.Name),
 			}
 		}
@@ -100,8 +100,9 @@ func unmatchedNames(s *read.State) (names []*unmatchedName) {
 }
 
 func replayUnmatched(f Finding) Remedy {
-	advice := "if the name is wrong, insert the rows again and use `" + dismissUnmatched(f.Event) +
-		"`; if it needs no receiver, add --always; otherwise deploy its receiver, and create the deliveries:"
+	advice := "If the name is wrong, insert the rows again with the right one and run `" + dismissUnmatched(f.Event) +
+		"`. If this event doesn't need a receiver, add --always to that command. " +
+		"Otherwise, deploy its receiver, then replay the events:"
 	return Remedy{advice, replayNamed(f.Event, f.Since)}
 }
 

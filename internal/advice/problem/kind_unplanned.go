@@ -21,7 +21,7 @@ var unplannedKind = definition{
 		"This is also reported when such an event has lost its place in the order.",
 	Reporters: []reporter{unplanned},
 	Unless:    allWritesRefused,
-	Remedy:    forReceiver("nothing is lost, and the relay tries again; this lists them:", listPending),
+	Remedy:    forReceiver("Nothing is lost, and the relay keeps trying. To list what is waiting:", listPending),
 	Buttons:   showDeliveries,
 }
 
@@ -41,20 +41,20 @@ func unplanned(s *read.State) (found []Finding) {
 		}
 		events := Finding{
 			Kind: Unplanned, Since: r.UnplannedSince, Deliveries: r.Unplanned, Stalled: true,
-			What: fmt.Sprintf("the relay of %s has not planned %s, the oldest since %s", r.Key,
+			What: fmt.Sprintf("the relay of %s hasn't created the deliveries for %s, the oldest from %s", r.Key,
 				words.Count(r.Unplanned, "event", "events"), s.Clock(r.UnplannedSince)),
-			Details: []string{"its relay does not keep up, waits for a lock, or declares the receiver without Subscribe"},
+			Details: []string{"The relay can't keep up, is waiting for a lock, or declares the receiver without Subscribe."},
 		}
 		if r.PlanError != "" {
 			events.Details[0] = phrase.Brief(r.PlanError)
 		}
 		if rows.Blocking != 0 && r.IsOrdered() {
-			events.Details[0] = fmt.Sprintf("all keys wait for delivery %d: %s", rows.Blocking, phrase.Brief(rows.Error))
+			events.Details[0] = fmt.Sprintf("All keys are waiting for delivery %d: %s", rows.Blocking, phrase.Brief(rows.Error))
 			events.Remedy = Remedy{
-				Advice: "remove the cause, or continue without that event:", Command: command.Cancel(rows.Blocking),
+				Advice: "Fix the cause, or skip that event:", Command: command.Cancel(rows.Blocking),
 			}
 		} else if lostPlace {
-			events.What += ", and later events pass " + words.Count(rows.SetAside, "event", "events")
+			events.What += "; later events are overtaking " + words.Count(rows.SetAside, "event", "events")
 		}
 		found = append(found, about(r, events))
 	}

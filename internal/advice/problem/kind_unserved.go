@@ -37,7 +37,8 @@ var undeclaredKind = definition{
 	Kind:    Undeclared,
 	Meaning: "Deliveries have been waiting for 2 minutes, and no running process declares their receiver.",
 	Effect:  NamesState,
-	Remedy:  always("deploy the release or the receivers file that declares it; this lists them:", command.Processes),
+	Remedy: always("Deploy the release or the receivers file that declares the receiver. To list the processes:",
+		command.Processes),
 	Buttons: showDeliveries,
 }
 
@@ -89,7 +90,7 @@ func unserved(s *read.State, open []*read.Receiver) (found []Finding) {
 
 // startOutbox names no relay, because only the program that calls Outbox.Run can deliver what it has recorded.
 var startOutbox = Remedy{
-	Advice:  "start the program that calls Outbox.Run; this lists what runs:",
+	Advice:  "Start the program that calls Outbox.Run. To see what is running:",
 	Command: command.Processes,
 }
 
@@ -103,7 +104,7 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	lanes = read.SortedSet(lanes)
 	keys := read.KeysOf(waiting)
 	what := "no " + string(l.role) + " is running"
-	remedy := Remedy{Advice: "start one:", Command: command.Worker}
+	remedy := Remedy{Advice: "Start one:", Command: command.Worker}
 	switch {
 	case l.ofOutbox:
 		what = phrase.NoOutbox(keys...)
@@ -118,20 +119,20 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 		what += " for " + phrase.Receivers(keys)
 		remedy.Command = command.RelayAll
 	}
-	last := lastOf(s, l.role, lanes)
+	last, otherwise := lastOf(s, l.role, lanes), ""
 	if last != "" {
-		remedy.Advice = "if it still runs, its log has the cause; otherwise " + remedy.Advice
+		otherwise = "If that process is still running, check its log for the cause"
 	}
 	standby := ""
 	if s.Database.Standby {
-		standby = "this server is a standby: processes need the primary, and its status can differ"
+		standby = "You are connected to a standby. Relays and workers need the primary, whose status may be different."
 	}
 	since, deliveries, wait := wait(s, waiting...)
 	return Finding{
 		Kind: l.kind, Receivers: keys, Explains: keys, Lane: single(lanes), Since: since, Deliveries: deliveries,
 		What:    what + ": " + wait,
 		Details: []string{last, standby, queueError(s, lanes...)},
-		Remedy:  remedy,
+		Remedy:  remedy, Otherwise: otherwise,
 	}
 }
 
@@ -148,7 +149,7 @@ func lastOf(s *read.State, role read.Role, lanes []string) string {
 	if last.ID == "" {
 		return ""
 	}
-	return fmt.Sprintf("%s was killed or cannot write to the database: its last heartbeat was at %s",
+	return fmt.Sprintf("%s was killed or cannot write to the database. Its last heartbeat was at %s.",
 		phrase.ProcessName(last.ID), s.Clock(last.SeenAt))
 }
 
@@ -190,7 +191,7 @@ func absentSubscribers(s *read.State, open []*read.Receiver) []Finding {
 		Kind: NoRelay, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries,
 		What: phrase.NoRelayFor(keys...) + ": " + waitText(s, since, deliveries),
 		Remedy: Remedy{
-			Advice:  "nothing is lost: start a relay in the subscriber's program; this lists the subscriptions:",
+			Advice:  "Nothing is lost. Start a relay in the subscriber's program. To list the subscriptions:",
 			Command: command.Subscriptions,
 		},
 	}}

@@ -18,7 +18,7 @@ var writesRefusedKind = definition{
 	Kind:    WritesRefused,
 	Meaning: "The database is read-only, is a standby or is full, or a relay or worker has lost a grant.",
 	Effect:  StopsClaims,
-	Remedy: always("nothing is lost, and processes continue by themselves when they can write; watch them:",
+	Remedy: always("Nothing is lost. Processes will resume automatically once they can write again. To watch for that:",
 		command.WatchStatus),
 	Buttons: showDeliveries,
 }
@@ -40,20 +40,21 @@ func writesRefused(s *read.State, open []*read.Receiver) []Finding {
 	found := Finding{Kind: WritesRefused, Down: true}
 	switch {
 	case s.Database.Standby && s.Own.Refused != "":
-		found.What = "the server is a standby, and accepts no writes"
-		found.Details = []string{"connect to the primary; if that is lost, promote this server"}
+		found.What = "the database is a standby, so it doesn't accept writes"
+		found.Details = []string{"Connect to the primary. If the primary is gone, promote this server."}
 	case s.Database.ReadOnly && (s.Own.Refused != "" || !isWriting):
-		setting, advice := "default_transaction_read_only", "check the free space before you turn it off: providers set it for a full disk"
+		setting := "default_transaction_read_only"
+		advice := "Check the free disk space before you turn it off, because providers turn it on when the disk is full."
 		if s.Database.ReadOnlySetting != "" { // MySQL's replicas have it too, and not every user can recognize them
-			setting, advice = s.Database.ReadOnlySetting, "if the server is a replica, connect to the primary; otherwise "+advice
+			setting, advice = s.Database.ReadOnlySetting, "If this server is a replica, connect to the primary instead. "+advice
 		}
-		found.What, found.Details = "the database accepts no writes, because "+setting+" is on", []string{advice}
+		found.What, found.Details = "the database is read-only, because "+setting+" is on", []string{advice}
 	case reason != "":
-		found.What = "the database refuses the writes of " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
+		found.What = "the database is rejecting writes from " + cmp.Or(phrase.List(read.SortedSet(refused)), "this process")
 		found.Details = []string{phrase.Brief(reason)}
 		found.Down = s.Own.Refused != ""
 		found.Remedy = Remedy{ // the usual one applies if there are no statements
-			Advice:  "nothing is lost, and processes continue by themselves after an administrator runs this SQL:",
+			Advice:  "Nothing is lost. Processes will resume automatically once an administrator runs this SQL:",
 			Command: strings.Join(read.SortedSet(grants), " "),
 		}
 	default:

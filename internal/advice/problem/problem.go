@@ -59,7 +59,7 @@ const (
 
 // Remedy is the command that helps.
 type Remedy struct {
-	Advice  string // the sentence that leads to the command; can be empty
+	Advice  string // whole sentences, the last of which leads to the command with a colon; can be empty
 	Command string
 }
 
@@ -89,10 +89,10 @@ type Finding struct {
 	Down     bool     // nothing succeeds, and the cause is not in single deliveries
 	Stalled  bool     // the present rates do not say when the receiver will be done
 
-	What    string   // the first line of its text
-	Details []string // further lines; empty ones are left out
+	What    string   // the first line of its text, a headline in lower case
+	Details []string // quoted errors, or whole sentences; empty ones are left out
 	Remedy  Remedy   // only if the cause needs another remedy than that of its kind
-	// Otherwise is a command for a special case, with its sentence. It comes before the remedy.
+	// Otherwise is a sentence about a special case, without its full stop. It comes before the remedy.
 	Otherwise string
 }
 
@@ -111,7 +111,7 @@ func (f Finding) Describe() (text, command string) {
 		remedy = usual(f)
 	}
 	if f.Otherwise != "" { // only the last line may have commands, because the others quote errors
-		remedy.Advice = f.Otherwise + "; otherwise " + remedy.Advice
+		remedy.Advice = f.Otherwise + ". Otherwise, " + strings.ToLower(remedy.Advice[:1]) + remedy.Advice[1:]
 	}
 	lines := slices.Concat([]string{f.What}, f.Details, []string{remedy.Advice})
 	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })

@@ -33,7 +33,7 @@ func waitSinceDue(s *read.State, receivers ...*read.Receiver) (since time.Time, 
 
 func waitText(s *read.State, since time.Time, deliveries int64) string {
 	if deliveries == 0 {
-		return "no delivery is waiting yet"
+		return "no deliveries are waiting yet"
 	}
 	text := words.Count(deliveries, "delivery is waiting", "deliveries are waiting")
 	if !since.IsZero() {
@@ -43,7 +43,7 @@ func waitText(s *read.State, since time.Time, deliveries int64) string {
 }
 
 func ratesText(in, done float64) string {
-	return fmt.Sprintf("%.0f come in and %.0f are done each minute", in, done)
+	return fmt.Sprintf("Each minute, %.0f deliveries arrive and %.0f finish.", in, done)
 }
 
 func heldSlots(r *read.Receiver) int64 { return max(0, r.Running-int64(len(r.LostRuns))) }
@@ -68,7 +68,7 @@ func waitsInEmptyQueue(s *read.State, r *read.Receiver, length time.Duration) bo
 func queueError(s *read.State, lanes ...string) string {
 	for _, lane := range lanes {
 		if text := s.Queues[lane].Error; text != "" {
-			return "the queue does not answer: " + phrase.Brief(text)
+			return "The queue isn't responding: " + phrase.Brief(text)
 		}
 	}
 	return ""

@@ -102,7 +102,7 @@ func (b *Backlog) UnlessDenied(err error) error {
 	if !sqldb.IsDenied(err) { // a role for monitoring can lack the rights on the tables of a later migration
 		return err
 	}
-	if warning := "the status is not complete: " + phrase.Brief(err.Error()); !slices.Contains(b.Warnings, warning) {
+	if warning := "this status is incomplete: " + phrase.Brief(err.Error()); !slices.Contains(b.Warnings, warning) {
 		b.Warnings = append(b.Warnings, warning)
 	}
 	return nil

@@ -153,7 +153,7 @@ func NotFound(what string, ids ...int64) error {
 	if len(ids) > 1 {
 		which += fmt.Sprintf(", and %d others are missing too", len(ids)-1)
 	}
-	const remedy = "correct the id; by default, events are deleted 30 days after their last delivery has settled"
+	const remedy = "correct the id; by default, events are deleted 30 days after their last delivery has finished"
 	return input.NotFoundf("there is no %s %s: %s", what, which, remedy)
 }
 

@@ -102,7 +102,7 @@ func (o *Overview) IgnoredFlow(receiver string, state *flow.State) string {
 	var missing string
 	switch {
 	case own.Ordered && !applied.Ordered:
-		missing = "order"
+		missing = "an order"
 	case own.Latest && !applied.Latest:
 		missing = "the option latest"
 	case !own.Limit.None() && applied.Limit.None(), !own.PerKey.None() && applied.PerKey.None():
@@ -116,6 +116,6 @@ func (o *Overview) IgnoredFlow(receiver string, state *flow.State) string {
 	if !claims || o.PauseOf(receiver) != nil {
 		return ""
 	}
-	return fmt.Sprintf("this program declares %s for %s, and no running relay applies that",
+	return fmt.Sprintf("this program declares %s for %s, but none of the running relays do, so the setting has no effect",
 		missing, stored.ShownName(receiver))
 }

@@ -54,12 +54,12 @@ func (o *Overview) QueuePause(lane string) *store.Pause {
 		return nil
 	}
 	if by := newest.Queue.PausedBy; by != "" {
-		reason := "its UI or QueuePause has paused the queue " + newest.Queue.Paused
+		reason := "the queue " + newest.Queue.Paused + " was paused in its UI or with QueuePause"
 		return &store.Pause{Lane: lane, Since: newest.Queue.PausedSince, By: by, Reason: reason}
 	}
 	return &store.Pause{
 		Lane: lane, AsynqQueue: newest.Queue.Paused, Since: newest.Queue.PausedSince,
-		By: "Asynq", Reason: "asynqmon, the asynq command or an Inspector has paused the queue in Redis",
+		By: "Asynq", Reason: "the queue was paused in Redis with asynqmon, the asynq command or an Inspector",
 	}
 }
 
@@ -97,9 +97,10 @@ func (o *Overview) DescribePause(pause *store.Pause) (why, fix string) {
 	reason := phrase.Brief(pause.Reason)
 	switch pause.Cause {
 	case store.Throttled:
-		return fmt.Sprintf("the destination asked to wait%s: %s", until, reason), o.ResumeCommand(*pause)
+		return fmt.Sprintf("the destination asked Waybill to wait%s: %s", until, reason), o.ResumeCommand(*pause)
 	case store.SlotsHeld:
-		return fmt.Sprintf("%s is paused%s, because it held the slots of others: %s", subject, until, reason), command.Running
+		return fmt.Sprintf("%s is paused%s, because it was occupying slots that other receivers need: %s",
+			subject, until, reason), command.Running
 	}
 	return fmt.Sprintf("%s is paused by %s%s: %s", subject, pause.By, until, reason), o.ResumeCommand(*pause)
 }

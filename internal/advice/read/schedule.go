@@ -89,7 +89,7 @@ func (o *Overview) schedule(row schedule.Row) Schedule {
 	}
 	s.Failure = o.whyFailing(s)
 	if s.OneKey {
-		s.Error = cmp.Or(s.Error, "all its events have the same dedupe key, so it fires nothing")
+		s.Error = cmp.Or(s.Error, "all its events have the same dedupe key, so they are dropped as duplicates")
 	}
 	s.NoEffect = s.OneKey || strings.HasPrefix(s.Error, schedule.NoReceiver)
 	return s
@@ -150,7 +150,7 @@ func (o *Overview) whyFailing(s Schedule) string {
 	case s.Error != "" && (s.Overdue > 0 || s.Next.IsZero()):
 		return phrase.Brief(s.Error)
 	case overdue && s.Relays > 0:
-		return "its relays report no error: restart them"
+		return "its relays aren't reporting an error, so try restarting them"
 	case overdue:
 		return undeclared
 	case s.Next.IsZero() && s.Relays == 0 && o.IsOlder(relays, DeploymentTime):

@@ -115,7 +115,7 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 	}
 	counts, err := taskrows.CountTypes(ctx, port.Of(st).Tables(), keys, keyed)
 	if err != nil {
-		s.Warnings = append(s.Warnings, "the status has no task types: "+phrase.Brief(err.Error()))
+		s.Warnings = append(s.Warnings, "the task types couldn't be read: "+phrase.Brief(err.Error()))
 		return nil
 	}
 	for _, count := range counts {

@@ -253,19 +253,19 @@ func (r *Receiver) limitText(ctx context.Context, flows flowrows.Table, reason f
 	}
 	switch reason {
 	case flow.Order:
-		return "earlier ones, in the order of " + keys, nil
+		return "earlier deliveries with " + keys, nil
 	case flow.Deferred:
-		return "a destination that has deferred " + keys, nil
+		return "a destination that asked Waybill to slow down for " + keys, nil
 	}
-	return fmt.Sprintf("the %s of %s", reason, keys), nil
+	return fmt.Sprintf("the %s limit of %s", reason, keys), nil
 }
 
-// describeLimit returns a text such as "the rate of 20/s, set by ann@host".
+// describeLimit returns a text such as "the rate limit of 20/s, set by ann@host".
 func describeLimit(l Limit, reason flow.Reason) string {
-	text := "the rate of " + phrase.Rate(l.InForce.Rate)
+	text := "the rate limit of " + phrase.Rate(l.InForce.Rate)
 	set := l.Set != nil && l.Set.Rate != nil
 	if reason == flow.Concurrency {
-		text = fmt.Sprint("the concurrency of ", l.InForce.Concurrency)
+		text = fmt.Sprint("the concurrency limit of ", l.InForce.Concurrency)
 		set = l.Set != nil && l.Set.Concurrency != nil
 	}
 	if set && l.Set.By != "" {

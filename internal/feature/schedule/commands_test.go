@@ -173,7 +173,7 @@ func olderRelay(b *testBundle) {
 	tool := b.tool()
 	b.heartbeat("old", false)
 	b.says("cannot run it on request: upgrade old:1")(ops.RunSchedule(b.Context(), tool, "report", byAnn))
-	b.says("the pause does not hold, because relays of an older release ignore it: upgrade old:1")(
+	b.says("relays from an older release are ignoring the pause: upgrade old:1")(
 		ops.PauseSchedule(b.Context(), tool, "report", 0, byAnn))
 	if s := b.status(tool, "old_relay"); s.State == "paused" || s.Next.IsZero() {
 		b.Errorf("the schedule is reported as paused: %+v", s)
@@ -221,7 +221,7 @@ func TestRequestThatFailsCostsNoTime(t *testing.T) {
 		p.says("is requested")(ops.RunSchedule(p.Context(), p.st, "report", byAnn))
 		time.Sleep(2 * time.Minute)
 		p.delivered("00:20 00:40 01:00 01:20 01:40 02:00")
-		if got := p.problems(); !strings.Contains(got, "has been due since 00:00:05, and does not fire\npanic: boom") {
+		if got := p.problems(); !strings.Contains(got, "was due at 00:00:05, but hasn't fired\npanic: boom") {
 			t.Errorf("the problems are %q", got)
 		}
 		repaired.Store(true)

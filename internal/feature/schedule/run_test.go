@@ -165,9 +165,9 @@ panics 1 01:00 panic: boom
 refused 1 01:00 fire other: the payload is not JSON
 targets 1 01:00 fire fatal: targets of receiver fat
 works 1 03:00
-`, `schedule_failing: the schedule exits has been due since 00:01:00, and does not fire; 4 more fail
+`, `schedule_failing: the schedule exits was due at 00:01:00, but hasn't fired; 4 other schedules are failing too
 its function ended the goroutine
-remove the cause, and the latest time fires within about a minute:`)
+Once you fix the cause, the schedule will fire for its latest missed time within about a minute. To list the schedules:`)
 		if len(p.log.Lines("schedule failed", "schedule=panics", "run_test.go")) == 0 {
 			t.Error("the log lacks the stack of the panic")
 		}

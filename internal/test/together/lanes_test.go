@@ -49,7 +49,7 @@ func TestServicesShareALane(t *testing.T) {
 		_, stop := s.start(s.receiver("mail", "placed", inLane("shared")))
 		s.holdUp()
 		s.advance(20 * time.Second)
-		s.wantProblem("different_receivers: ledger is held up", "the lane shared", "its own lane")
+		s.wantProblem("different_receivers: ledger is delayed because", "the lane shared", "its own lane")
 		stop()
 		s.wantHealthy()
 	})
@@ -64,6 +64,6 @@ func TestReleasesShareALane(t *testing.T) {
 		s.advance(time.Minute)
 		s.wantHealthy()
 		s.advance(10 * time.Minute)
-		s.wantProblem("different_receivers: ledger is held up", "same release")
+		s.wantProblem("different_receivers: ledger is delayed because", "same release")
 	})
 }

@@ -51,7 +51,7 @@ func TestStoresThatShareAQueueAreNamed(t *testing.T) {
 			stop()
 			running.Wait()
 			if namespace == "shop" {
-				s.wantProblem("foreign_messages: another store", other.ID(), "--namespace")
+				s.wantProblem("foreign_messages: another Waybill database", other.ID(), "--namespace")
 				time.Sleep(90 * time.Second)
 			}
 			s.wantHealthy()

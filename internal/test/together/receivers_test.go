@@ -34,7 +34,7 @@ func TestAnotherServiceFiresForAReceiverWithTargets(t *testing.T) {
 		s.fire(mail, "order.placed", "a1")
 		s.awaitRuns("a1")
 		poll.Until(s, "the next heartbeat", func() bool { return s.problems() != "" })
-		s.wantProblem("different_receivers: hooks misses the events order.placed", "set Subscribe")
+		s.wantProblem("different_receivers: hooks isn't getting the order.placed events", "set Subscribe")
 		stop()
 		s.start(s.receiver("hooks", "order.*", withTargets, subscribes))
 		s.wantHealthy()
@@ -51,6 +51,6 @@ func TestReleaseAddsAReceiverWithTargets(t *testing.T) {
 		s.advance(time.Minute)
 		s.wantHealthy()
 		s.advance(10 * time.Minute)
-		s.wantProblem("different_receivers: hooks misses the events placed")
+		s.wantProblem("different_receivers: hooks isn't getting the placed events")
 	})
 }

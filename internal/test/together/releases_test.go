@@ -57,6 +57,6 @@ func TestFormerNameIsRemovedSoonAfterARename(t *testing.T) {
 
 		s.fire(first, "placed", "a2") // no release serves this name any more
 		checkAll()
-		s.wantProblem("missed: mail.receipt got no delivery for 1 event")
+		s.wantProblem("missed: mail.receipt missed 1 event")
 	})
 }

@@ -23,7 +23,7 @@ func describe(now *read.Overview, d *Explained) (text, fix string) {
 		to += fmt.Sprintf(" (%s)", phrase.Brief(d.Target))
 	}
 	if d.ReplacedBy != 0 {
-		text = fmt.Sprintf("Not delivered to %s: replaced at %s by delivery %d, which has a newer event of its key",
+		text = fmt.Sprintf("Not delivered to %s: replaced at %s by delivery %d, which has a newer event with the same key",
 			to, now.UTC(d.SettledAt), d.ReplacedBy)
 		return text, command.ShowDelivery(d.ReplacedBy)
 	}
@@ -83,14 +83,14 @@ func lastError(d *Explained) string {
 }
 
 func describeRun(now *read.Overview, d *Explained) (text, fix string) {
-	worker, next := phrase.ProcessName(d.ClaimedBy), "runs again"
+	worker, next := phrase.ProcessName(d.ClaimedBy), "will run again"
 	text = fmt.Sprintf("running on %s for %s, %s", worker, phrase.Span(now.At.Sub(d.TakenAt)), nth(d.Attempts+1))
 	if d.Interrupted {
-		next = "counts as cancelled"
-		text += "; an operator has cancelled it, and the run has not returned yet"
+		next = "will count as cancelled"
+		text += "; an operator has cancelled it, but the receiver hasn't returned yet"
 	}
 	if !now.IsAlive(d.ClaimedBy) {
-		text = fmt.Sprintf("%s took it at %s and then stopped its heartbeats; it %s after %s",
+		text = fmt.Sprintf("%s started it at %s and then stopped sending heartbeats; it %s after %s",
 			worker, now.UTC(d.TakenAt), next, now.UTC(d.LeaseEndsAt))
 		if now.IsLost(d.ClaimedBy) {
 			text += ", or after `bridge retry --lost`"
@@ -121,19 +121,20 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 	switch {
 	case read.IsNotRun(d.LastError):
 		reason := phrase.Brief(strings.TrimPrefix(d.LastError, store.NotRun))
-		return "workers cannot run it, and keep trying: " + reason, command.Processes
+		return "workers can't run it, but will keep trying: " + reason, command.Processes
 	case d.Status == waybill.Queued && isLost(now, d):
-		const lost = "it is in the queue while workers are free, so its message is probably lost"
-		return lost + ": it is sent again at " + now.UTC(d.LeaseEndsAt), command.Status
+		const lost = "it is still queued although workers are free, so the queue has probably lost its message"
+		return lost + "; it will be queued again at " + now.UTC(d.LeaseEndsAt), command.Status
 	case d.Status == waybill.Queued:
-		return "it is in the queue and waits for a free worker", command.Running
+		return "it is in the queue, waiting for a free worker", command.Running
 	case !d.AvailableAt.After(now.At):
 		return describeWait(now, d)
 	case len(d.History) > 0 && read.WasDeferred(d.History[len(d.History)-1]):
-		why = fmt.Sprintf("the destination asked to wait, so it runs again at %s%s", now.UTC(d.AvailableAt), lastError(d))
+		why = fmt.Sprintf("the destination asked Waybill to wait, so it will run again at %s%s",
+			now.UTC(d.AvailableAt), lastError(d))
 		return why, retry
 	case d.LastError != "":
-		return fmt.Sprintf("it waits for its %s at %s%s", nth(d.Attempts+1), now.UTC(d.AvailableAt), lastError(d)), retry
+		return fmt.Sprintf("its %s is scheduled for %s%s", nth(d.Attempts+1), now.UTC(d.AvailableAt), lastError(d)), retry
 	}
 	return "it is due at " + now.UTC(d.AvailableAt), ""
 }
@@ -144,9 +145,9 @@ func describeUnplanned(now *read.Overview, d *Explained) (why, fix string) {
 	case now.PlannedSince(d.Receiver).IsZero():
 		return phrase.NoRelayFor(d.Receiver), command.Subscriptions
 	case d.LastError != "":
-		return "its relay cannot plan the event, and keeps trying" + lastError(d), command.Subscriptions
+		return "its relay can't create the deliveries for this event, but will keep trying" + lastError(d), command.Subscriptions
 	}
-	return "its relay has not planned the event", command.Status
+	return "its relay hasn't created the deliveries for this event yet", command.Status
 }
 
 // isLost reports whether a queued delivery waits although a worker has had free slots for two
@@ -177,11 +178,12 @@ func missing(now *read.Overview, receiver string) (why, fix string) {
 
 // describeBlock is for a delivery that blocks its key, or waits behind such a one.
 func describeBlock(d *Explained) string {
-	skip := "`" + command.Dismiss(d.BlockedBy) + "` skips"
+	skip := "run `" + command.Dismiss(d.BlockedBy) + "` to skip"
 	if d.BlockedBy == d.ID {
-		return fmt.Sprintf("it blocks its key, and %s waiting behind it; %s it", words.Count(d.Wait.Behind, "is", "are"), skip)
+		return fmt.Sprintf("it is blocking its key, and %s waiting behind it; %s it",
+			words.Count(d.Wait.Behind, "delivery is", "deliveries are"), skip)
 	}
-	return fmt.Sprintf("%s; %s that one", phrase.Blocked(d.Target, d.BlockedBy, d.Wait.Behind), skip)
+	return fmt.Sprintf("%s; %s the failed delivery", phrase.Blocked(d.Target, d.BlockedBy, d.Wait.Behind), skip)
 }
 
 // describeWait says why a due delivery is not claimed.
@@ -195,23 +197,23 @@ func describeWait(now *read.Overview, d *Explained) (why, fix string) {
 	switch wait.Reason {
 	case flow.Order:
 		if wait.Delivery == 0 {
-			return due + " and waits for an earlier delivery of its key", command.ListKey(d.Receiver, d.Target)
+			return due + " and is waiting for an earlier delivery with the same key", command.ListKey(d.Receiver, d.Target)
 		}
-		why = fmt.Sprintf("%s and waits for delivery %d, which is before it in the order of its key", due, wait.Delivery)
+		why = fmt.Sprintf("%s and is waiting for delivery %d, which has the same key and must run first", due, wait.Delivery)
 		return why, command.ShowDelivery(wait.Delivery)
 	case flow.Rate, flow.Concurrency:
-		why = fmt.Sprintf("%s and waits for the %s of %s", due, wait.Reason, owner)
+		why = fmt.Sprintf("%s and is waiting for the %s limit of %s", due, wait.Reason, owner)
 		if wait.Until.After(now.At) {
 			why += ", which allows the next run at " + now.UTC(wait.Until)
 		}
 		return why, command.Limits(d.Receiver)
 	case flow.Deferred:
-		why = "the destination asked to wait, so its key is postponed until " + now.UTC(wait.Until)
+		why = "the destination asked Waybill to wait, so all deliveries with this key are postponed until " + now.UTC(wait.Until)
 		return why, command.RetryKeyNow(d.Receiver, d.Target)
 	case flow.Share:
-		return due + " and waits for its turn, because its key holds its share of the slots", command.Running
+		return due + " and is waiting because its key is already using its fair share of the slots", command.Running
 	}
-	return due + " and waits for its turn", command.Status
+	return due + " and is waiting for its turn", command.Status
 }
 
 var ordinals = []string{"first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth", "tenth"}
