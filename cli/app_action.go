@@ -58,9 +58,10 @@ func (a *action) addFlags(cmd *cobra.Command, rows string) {
 func (a *action) addQuestionFlags(cmd *cobra.Command, rows string) {
 	a.By = operator()
 	flags := cmd.Flags()
-	flags.BoolVar(&a.DryRun, "dry-run", false, "change nothing, and print how many "+rows+" would be changed")
-	flags.BoolVar(&a.yes, "yes", false, fmt.Sprintf("do not ask before more than %d %s are changed", askedAbove, rows))
-	flags.StringVar(&a.Reason, "reason", "", "your reason, which \"bridge show\" prints for other operators")
+	flags.BoolVar(&a.DryRun, "dry-run", false, "print how many "+rows+" would be changed, without changing them")
+	flags.BoolVar(&a.yes, "yes", false,
+		fmt.Sprintf("don't ask for confirmation when changing more than %d %s", askedAbove, rows))
+	flags.StringVar(&a.Reason, "reason", "", reasonUsage)
 }
 
 // run asks if it must, changes the rows and prints how many.
@@ -75,7 +76,7 @@ func (a *action) run(cmd *cobra.Command) (changed int, err error) {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d\n", a.would(a.done), changed)
 	}
 	if others := a.Set.Len() - changed; others > 0 && err == nil {
-		fmt.Fprintf(cmd.OutOrStdout(), "left alone, because they changed after they were counted: %d\n", others)
+		fmt.Fprintf(cmd.OutOrStdout(), "skipped, because they changed while the command was running: %d\n", others)
 	}
 	return changed, cmp.Or(err, a.omitted)
 }
@@ -91,7 +92,7 @@ func (a *action) would(done string) string {
 // alsoEarly ends a question.
 func (a *action) alsoEarly() string {
 	if a.Early {
-		return "; those that are scheduled for later are sent now"
+		return "; any that are scheduled for later will be sent now"
 	}
 	return ""
 }
@@ -164,7 +165,7 @@ func confirm(cmd *cobra.Command, question string) error {
 		if text == "y" || text == "yes" {
 			return nil
 		}
-		fmt.Fprintln(cmd.ErrOrStderr(), "nothing is changed")
+		fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed")
 		return exitStatus(0)
 	case <-cmd.Context().Done():
 		fmt.Fprintln(cmd.ErrOrStderr())
@@ -218,11 +219,11 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter, own *port.OwnIDs
 		return err
 	})
 	flags.Func("receiver", "only deliveries to this `receiver`", once(&filter.Receiver))
-	const targetUsage = "only deliveries with this `target`: a destination, a key, or a keyless task's type"
+	const targetUsage = "only deliveries with this `target`: a destination, a key, or the type of a task without a key"
 	flags.Func("target", targetUsage, once(&filter.Target))
-	flags.Func("batch", "only deliveries of the batch with this `id`, without its nested batches", batchID(&filter.Batch))
+	flags.Func("batch", "only deliveries in the batch with this `id`, excluding nested batches", batchID(&filter.Batch))
 	event := ""
-	const eventUsage = "only deliveries of events with this `id or name`; several as in 41,42"
+	const eventUsage = "only deliveries of events with this `id or name`; list several ids as 41,42"
 	flags.Func("event", eventUsage, func(text string) error {
 		if err := once(&event)(text); err != nil {
 			return err
@@ -238,6 +239,8 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter, own *port.OwnIDs
 	flags.Func("since", "only deliveries that became due since this `time`, as in 90m, 2d or 06:33 (UTC)",
 		sinceTime(&filter.Since))
 }
+
+const reasonUsage = "why you are doing this; other operators will see it in \"bridge show\""
 
 var errEmpty = errors.New("the value is empty")
 

@@ -132,10 +132,10 @@ $ bridge prune --older-than 1us --dry-run
 would be pruned: 6
 $ bridge prune --older-than 1us --limit 2
 pruned: 2
-files do not shrink, because the space is used again; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them and locks tables
+the database's files won't shrink, because it reuses the freed space; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them, but locks the tables
 $ bridge prune --older-than 1us
 pruned: 5
-files do not shrink, because the space is used again; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them and locks tables
+the database's files won't shrink, because it reuses the freed space; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them, but locks the tables
 `)
 	})
 }
@@ -205,12 +205,12 @@ func TestRetryOfPausedDeliveries(t *testing.T) {
 retried: 0
 pending: 2, for example delivery 2: Not delivered to crm yet: no relay is running for the lane default
 next: bridge relay --lane default
-add --now to end the wait for their next attempt
+add --now to retry them without waiting for their next attempt
 $ bridge pause --receiver crm --reason hangs
-receiver crm is paused until it is resumed, since 11:47:55 UTC by USER: hangs
+receiver crm is paused until it is resumed (by USER at 11:47:55 UTC): hangs
 $ bridge retry --now --receiver crm
 retried: 2
-they wait, because the receiver is paused by USER: hangs
+they will wait, because the receiver is paused by USER: hangs
 next: bridge resume --receiver crm
 $ bridge resume --receiver crm
 receiver crm is resumed
@@ -219,7 +219,7 @@ receiver crm is resumed
 		b.succeeds("relay", "--once")
 		b.session(`$ bridge resume --receiver crm
 receiver crm was not paused
-2 deliveries to crm wait for their next attempt
+2 deliveries to crm are waiting for their next attempt
 next: bridge retry --now --receiver crm
 $ bridge retry --now 1 99
 retried: 1

@@ -42,18 +42,18 @@ func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 	flags.StringVar(&g.store, "store", "", "database `URL`: postgres://…, mysql://… or sqlite:PATH")
 	flags.StringVar(&g.backend, "backend", "", "queue `URL`: redis://…, amqp://…, river:, river+postgres://… or local:")
 	flags.StringVar(&g.fallback, "fallback-backend", "",
-		"queue `URL` to use while --backend is down or slow, on another server")
-	flags.StringSliceVar(&g.receivers, "receivers", nil, "YAML `file` with receivers; can be repeated")
+		"`URL` of a queue on another server, to use while --backend is down or slow")
+	flags.StringSliceVar(&g.receivers, "receivers", nil, "YAML `file` that declares receivers; can be repeated")
 	flags.Lookup("receivers").Value = newPathList(flags.Lookup("receivers").Value)
-	flags.StringVar(&g.namespace, "namespace", "waybill", "schema name or prefix of the tables, and prefix of the queue names")
-	flags.BoolVar(&g.pollOnly, "poll-only", false, "send no notifications, so relays find new events by polling")
-	const notifyUsage = "shortest `time` between a lane's notifications; " +
-		"0 sends all (default 10 at once, then 5 to 50ms); in MySQL and SQLite, the time between looks for new " +
+	flags.StringVar(&g.namespace, "namespace", "waybill", "the tables' schema or prefix, and the prefix of the queue names")
+	flags.BoolVar(&g.pollOnly, "poll-only", false, "don't send notifications; relays find new events by polling instead")
+	const notifyUsage = "minimum `time` between notifications for a lane, or 0 to send them all " +
+		"(default: a burst of 10, then 5 to 50ms); on MySQL and SQLite, how often to poll for new " +
 		"deliveries (default 70ms and 50ms)"
 	flags.Func("notify-interval", notifyUsage, g.setNotifyInterval)
-	flags.IntVar(&g.maxConns, "max-conns", 0, "`number` of connections that the process may open to MySQL (default 8)")
+	flags.IntVar(&g.maxConns, "max-conns", 0, "maximum `number` of MySQL connections for this process (default 8)")
 	flags.StringVar(&g.logLevel, "log-level", "info", "debug, info, warn or error")
-	flags.StringVar(&g.logFormat, "log-format", "auto", "text, json or auto, which is text on a terminal")
+	flags.StringVar(&g.logFormat, "log-format", "auto", "text, json or auto (text on a terminal, otherwise json)")
 	fromVariables(flags, "store", "WAYBILL_STORE", "DATABASE_URL")
 	fromVariables(flags, "backend", "WAYBILL_BACKEND", "REDIS_URL")
 	fromEnv(flags, "fallback-backend", "receivers", "namespace", "poll-only", "notify-interval", "max-conns", "log-level", "log-format")
@@ -70,8 +70,8 @@ func (g *globalFlags) setNotifyInterval(text string) error {
 
 // addKeepFlag adds the flag of the commands that delete old events.
 func (g *globalFlags) addKeepFlag(flags *pflag.FlagSet) {
-	const usage = "`time` to keep events and their history after the last delivery, " +
-		"as in 90d or forever (default 30d)"
+	const usage = "`time` to keep an event and its history after its last delivery has finished, " +
+		"such as 90d or forever (default 30d)"
 	flags.Func("keep", usage, func(text string) (err error) {
 		g.keepText = text
 		if strings.EqualFold(parse.Trim(text), "forever") {

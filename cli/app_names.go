@@ -32,12 +32,12 @@ func addOtherFlagNames(cmd *cobra.Command) {
 		return flag.Value.Set(value)
 	}
 	if flags.Lookup("target") != nil {
-		flags.Func("key", "like --target, for a `key` of ordering or limits", func(key string) error {
+		flags.Func("key", "same as --target, for the `key` used for ordering or limits", func(key string) error {
 			return set("target", key)
 		})
 	}
 	if flags.Lookup("receiver") != nil && cmd.Annotations[notForTasks] == "" {
-		flags.Func("queue", "like --receiver, for an Asynq `queue`", func(queue string) error {
+		flags.Func("queue", "same as --receiver, for an Asynq `queue`", func(queue string) error {
 			if queue == "" {
 				return errEmpty
 			}

@@ -161,7 +161,7 @@ func TestTextsHideTheKeyOfAQueue(t *testing.T) {
 		if _, err := st.Ack(t.Context(), []store.Ack{backoff}); err != nil {
 			t.Fatal(err)
 		}
-		b.prints("1 delivery to queue bulk waits", "resume", "bulk")
+		b.prints("1 delivery to queue bulk is waiting", "resume", "bulk")
 		for _, line := range []string{
 			"status", "running", "limit bulk", "list --queue bluk", "resume --queue bluk", "resume default --queue bulk",
 			"limit --queue bluk", "pause bulk --key acme --reason test",
@@ -206,7 +206,7 @@ func TestHelpGroupsTheCommands(t *testing.T) {
 			t.Errorf("the help has an empty group, or a command without one:\n%s", help)
 		}
 		b.program = func(reg *waybill.Registry) *app { return newApp("bridge", reg, ownCommand()) }
-		inOrder := regexp.MustCompile(`(?s)See what happens:.*  status .*  retry .*application:\n  count .*  migrate .*  simulate `)
+		inOrder := regexp.MustCompile(`(?s)See what is happening:.*  status .*  retry .*application:\n  count .*  migrate .*  simulate `)
 		if help := b.succeeds("help").out; !inOrder.MatchString(help) {
 			t.Errorf("the help has another order:\n%s", help)
 		}

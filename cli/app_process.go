@@ -42,16 +42,16 @@ type process struct {
 }
 
 func (p *process) addFlags(flags *pflag.FlagSet) {
-	flags.IntVar(&p.slots, "slots", 10, "number of concurrent runs")
-	flags.DurationVar(&p.drain, "drain", 25*time.Second, "time for running receivers to finish after a stop")
-	flags.StringVar(&p.addr, "admin", "", "serve /livez, /readyz and /metrics at `host:port`, for operators only")
+	flags.IntVar(&p.slots, "slots", 10, "how many deliveries to run concurrently")
+	flags.DurationVar(&p.drain, "drain", 25*time.Second, "how long to wait for running receivers at shutdown")
+	flags.StringVar(&p.addr, "admin", "", "serve /livez, /readyz and /metrics at `host:port`; don't expose it publicly")
 	flags.BoolVar(&p.pprof, "pprof", false, "also serve /debug/pprof")
 	fromEnv(flags, "slots", "drain", "admin", "pprof")
 }
 
 // addPollFlag is for the commands with relays.
 func (p *process) addPollFlag(flags *pflag.FlagSet) {
-	flags.DurationVar(&p.poll, "poll", time.Second, "longest time between database polls")
+	flags.DurationVar(&p.poll, "poll", time.Second, "maximum time between database polls")
 	fromEnv(flags, "poll")
 }
 

@@ -61,7 +61,7 @@ func TestPausedLane(t *testing.T) {
 		b := setup(t, oneReceiver)
 		b.fire(1)
 		got := b.succeeds("pause", "mail", "--reason", "provider is down").out
-		if !regexp.MustCompile(`^lane mail is paused until it is resumed, since \S+ UTC by \S+@\S+: provider is down\n$`).MatchString(got) {
+		if !regexp.MustCompile(`^lane mail is paused until it is resumed \(by \S+@\S+ at \S+ UTC\): provider is down\n$`).MatchString(got) {
 			t.Errorf("pause = %q", got)
 		}
 		if got := b.succeeds("relay", "--once", "--all-lanes").out; got != "nothing is due\n" {

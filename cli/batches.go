@@ -45,7 +45,7 @@ finished, Waybill fires the completion event, and these totals stop changing.
 		},
 	})
 	flags := cmd.Flags()
-	flags.BoolVar(&filter.Open, "open", false, "only batches that have not ended, oldest first")
+	flags.BoolVar(&filter.Open, "open", false, "only batches that are still open, oldest first")
 	flags.Func("parent", "only batches that are nested in the batch with this `id`, oldest first", batchID(&filter.Parent))
 	flags.IntVar(&filter.Limit, "limit", 20, "show at most `N` batches")
 	flags.Int64Var(&filter.After, "after", 0, "continue the list after the batch with this `id`")
@@ -190,6 +190,6 @@ If you still want the completion event, use "bridge cancel --batch ID" instead.`
 	}
 	addEffectFlags(cmd, &action)
 	cmd.Flags().BoolVar(&action.Running, "running", false, "also interrupt running deliveries")
-	cmd.Flags().StringVar(&action.Reason, "reason", "", "your reason, which \"bridge show\" prints for other operators")
+	cmd.Flags().StringVar(&action.Reason, "reason", "", reasonUsage)
 	return cmd
 }

@@ -24,20 +24,22 @@ func (a *app) cancelCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel ID… | cancel --event ID | cancel --all | cancel --status failed",
 		Short: "Cancel unfinished deliveries, or dismiss failed ones",
-		Long: `Cancel pending and queued deliveries: they are not sent. Running ones continue.
+		Long: `Cancel pending and queued deliveries, so that they are never sent. To undo that, run
+"bridge retry --status cancelled". IDs work the same way as for "bridge retry".
 
-With --running, workers also interrupt the runs within 2 seconds. A run that still succeeds
-stays a success. After any other end, the delivery is cancelled.
+Deliveries that are already running continue, unless you add --running. Workers then interrupt
+them within 2 seconds. If a run succeeds anyway, it counts as a success. Otherwise the
+delivery is cancelled.
 
-A failed delivery is dismissed if you give its id, or with --status failed: "bridge status"
-no longer reports it, and its key continues. IDs are the same as for "bridge retry".
+To dismiss a failed delivery, give its id or use --status failed. "bridge status" then stops
+reporting it, and any deliveries that it was blocking can run.
 
---dedupe-key and --correlation-id find owed and failed deliveries of any age. If an incoming
-row with that id has not been fired yet, the command names the row and exits with status 1.
+--dedupe-key and --correlation-id find unfinished and failed deliveries of any age. If the id
+belongs to an incoming row that hasn't been fired yet, the command tells you which row it is
+and exits with status 1.
 
-With --batch, the completion event still fires. "bridge batches cancel" prevents that.
-
-"bridge retry --status cancelled" undoes a cancel.`,
+If you cancel a batch's deliveries with --batch, its completion event still fires. To prevent
+that, use "bridge batches cancel" instead.`,
 		Example: `  bridge cancel --event 4711
   bridge cancel --dedupe-key order-7
   bridge cancel --all --receiver crm.notify --reason 'the CRM was imported by hand'
@@ -46,7 +48,7 @@ With --batch, the completion event still fires. "bridge batches cancel" prevents
 		RunE: func(cmd *cobra.Command, args []string) error {
 			status := cmp.Or(filter.Status, waybill.Pending)
 			if status.Settled() && status != waybill.Failed {
-				return usagef("--status %s: only owed and failed deliveries can be cancelled", filter.Status)
+				return usagef("--status %s: only unfinished (owed) and failed deliveries can be cancelled", filter.Status)
 			}
 			if status == waybill.Running && !c.Running {
 				return usagef("--status running: add --running to interrupt these runs")
@@ -54,7 +56,7 @@ With --batch, the completion event still fires. "bridge batches cancel" prevents
 			named := len(args) > 0 || filter.Events != nil || filter.Event != "" || filter.Batch != 0 || own != (port.OwnIDs{})
 			if !all && status != waybill.Failed && !named {
 				return usagef("name deliveries, or use --event or --all, --batch, --dedupe-key or --correlation-id; " +
-					"the other flags select some of these")
+					"the other flags only narrow that selection")
 			}
 			return a.withSelection(cmd, args, &filter, func(st store.Store) error {
 				found, err := selection.ByOwnIDs(cmd.Context(), st, own, &filter)
@@ -106,7 +108,7 @@ With --batch, the completion event still fires. "bridge batches cancel" prevents
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&all, "all", false, "cancel all deliveries that the other flags select")
+	flags.BoolVar(&all, "all", false, "cancel every delivery that matches the other flags")
 	flags.BoolVar(&c.Running, "running", false, "also interrupt running deliveries")
 	addFilterFlags(flags, &filter, &own)
 	c.addFlags(cmd, "deliveries")
@@ -116,9 +118,9 @@ With --batch, the completion event still fires. "bridge batches cancel" prevents
 func busyFormat(a ops.Action) string {
 	switch {
 	case a.Running:
-		return "running: %d; a run that still succeeds stays a success\n"
+		return "running: %d; any that succeed anyway will count as successes\n"
 	case a.DryRun:
-		return "running, and would not be cancelled: %d; add --running to interrupt them\n"
+		return "already running, so they would not be cancelled: %d; add --running to interrupt them\n"
 	}
-	return "started, and not cancelled: %d; add --running to interrupt them\n"
+	return "already running, so not cancelled: %d; add --running to interrupt them\n"
 }

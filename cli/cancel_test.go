@@ -45,7 +45,7 @@ func TestCommandsSayWhatHappensToARun(t *testing.T) {
 				}
 			}
 			b.prints("the dedupe key stays in use", "cancel", "--dedupe-key", "reminder-7")
-			b.prints("they wait, because", "retry", "2", "--status", "cancelled")
+			b.prints("they will wait, because", "retry", "2", "--status", "cancelled")
 			b.prints("a run that fails or loses its worker is tried again", "cancel", "1")
 			b.prints("is cancelled when its lease ends", "cancel", "1", "--running")
 			if worker == "running" {

@@ -100,7 +100,7 @@ const otherCommands = "Other:"
 // what they share. A command parses its flags, calls a function of package ops and prints the result.
 func (a *app) commands(own []*cobra.Command) []group {
 	return []group{
-		{"See what happens:", []*cobra.Command{
+		{"See what is happening:", []*cobra.Command{
 			a.statusCommand(), a.listCommand(), a.showCommand(), a.errorsCommand(), a.runningCommand(), a.uiCommand(),
 		}},
 		{"Repair and control:", []*cobra.Command{

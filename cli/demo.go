@@ -38,19 +38,19 @@ func (a *app) demoCommand() *cobra.Command {
 	var port uint16
 	cmd := withJSON(&cobra.Command{
 		Use:   "demo",
-		Short: "Deliver example events without any server",
-		Long: `Deliver example events through a queue, without any server.
+		Short: "Try Waybill with example events; no servers needed",
+		Long: `Try Waybill with example events. You don't need to install a database or a queue.
 
-The demo fires 100 events in an SQLite file. It delivers them through Asynq, on a Redis
-inside this process, to two workers. Some receivers fail. Then the Redis is killed with
-messages in it, and comes back empty. The summary at the end shows what happened. The exit
-status is 0 only if every delivery has the expected outcome.
+The demo fires 100 events into an SQLite file, and delivers them to two workers through Asynq,
+using an in-process Redis. Some receivers fail on purpose. The demo then kills Redis while it
+still holds messages, and restarts it empty. A summary at the end shows what happened, and the
+exit status is 0 only if every delivery had the expected outcome.
 
-With --store and --backend the demo uses your servers, and kills nothing. It creates its own
-tables and queue there, and removes them at the end.
+With --store and --backend, the demo uses your own servers and doesn't kill anything. It
+creates its own tables and queue there, and removes them when it is done.
 
-With --dashboard the demo is a small shop that runs until Ctrl-C. It has some problems, and
-the buttons of the dashboard solve them. It always uses a temporary file.`,
+With --dashboard, the demo runs a small shop until you press Ctrl-C. The shop has a few problems
+that you can fix with the dashboard's buttons. This mode always uses a temporary file.`,
 		Example: `  bridge demo
   bridge demo --dashboard
   bridge demo --backend local --json
@@ -84,9 +84,9 @@ the buttons of the dashboard solve them. It always uses a temporary file.`,
 	// These flags hide the global ones, so that the demo ignores WAYBILL_STORE and WAYBILL_BACKEND.
 	cmd.Flags().StringVar(&config.Store, "store", "", "postgres:// or mysql:// `URL`, instead of an SQLite file")
 	cmd.Flags().StringVar(&config.Backend, "backend", demo.Asynq, "asynq, local or a queue `URL`")
-	cmd.Flags().StringVar(&file, "file", "", "`file` with one event per line; - is standard input")
+	cmd.Flags().StringVar(&file, "file", "", "`file` with one event per line, or - for standard input")
 	cmd.Flags().BoolVar(&dashboard, "dashboard", false, "run a small shop with the dashboard, until Ctrl-C")
-	cmd.Flags().Uint16Var(&port, "port", 0, "`port` of --dashboard on 127.0.0.1 (default any free one)")
+	cmd.Flags().Uint16Var(&port, "port", 0, "`port` on 127.0.0.1 for --dashboard (default any free port)")
 	return cmd
 }
 
@@ -124,7 +124,7 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 			fmt.Fprint(out, a.namedExample(nextSteps))
 		})
 		if watched {
-			fmt.Fprintln(cmd.ErrOrStderr(), "\nThe dashboard stays until you press Ctrl-C.")
+			fmt.Fprintln(cmd.ErrOrStderr(), "\nThe dashboard keeps running until you press Ctrl-C.")
 			<-cmd.Context().Done()
 		}
 	}
@@ -142,11 +142,11 @@ func (a *app) demo(cmd *cobra.Command, config demo.Config) error {
 }
 
 const aboutShop = `
-This is a small shop with made-up orders. Some deliveries have failed, and one of them blocks
-a customer. Press the buttons next to these problems to solve them.
-The history in the charts is made up too. All figures from now on are measured.
+This is a small shop with made-up orders. Some deliveries have failed, and one of them is
+blocking a customer's later deliveries. Use the buttons next to each problem to fix it.
+The history in the charts is made up too, but everything from now on is really measured.
 
-Ctrl-C ends the demo and deletes its data.
+Press Ctrl-C to end the demo and delete its data.
 `
 
 func (a *app) demoShop(cmd *cobra.Command, config demo.Config, port uint16) error {

@@ -18,11 +18,11 @@ func (a *app) dismissCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dismiss missed | dismiss missed_pruned | dismiss unordered | dismiss unmatched",
 		Short: "Dismiss a problem about missed events",
-		Long: `Dismiss a problem about events that a receiver has missed or has received without ordering,
-or about rows from SQL that no receiver matches.
+		Long: `Tell "bridge status" to stop reporting events that a receiver missed or received without
+ordering, or rows inserted with SQL that didn't match any receiver.
 
-The command creates no delivery. "bridge status" then reports only the events that are missed
-later. To deliver missed events, use "bridge replay". To dismiss failed deliveries, use
+Dismissing doesn't deliver anything, and events that are missed later will be reported again.
+To deliver the missed events, use "bridge replay". To dismiss failed deliveries, use
 "bridge cancel --status failed".`,
 		Example: `  bridge dismiss missed --receiver audit.log --reason 'these were test orders'
   bridge dismiss unordered --dry-run
@@ -51,9 +51,9 @@ later. To deliver missed events, use "bridge replay". To dismiss failed deliveri
 			})
 		},
 	}
-	cmd.Flags().Func("receiver", "only events of this `receiver`", once(&receiver))
+	cmd.Flags().Func("receiver", "only events for this `receiver`", once(&receiver))
 	cmd.Flags().Func("event-name", "only unmatched events with this `name`", once(&event))
-	cmd.Flags().BoolVar(&always, "always", false, "also ignore later rows with that name")
+	cmd.Flags().BoolVar(&always, "always", false, "also ignore future rows with that event name")
 	c.addQuestionFlags(cmd, "events")
 	return cmd
 }

@@ -23,10 +23,10 @@ func (a *app) errorsCommand() *cobra.Command {
 		Short: "Show why attempts failed, most frequent cause first",
 		Long: `Show why attempts failed, most frequent cause first.
 
-Errors that differ only in numbers, ids, times and quoted values are one cause, with the
-newest of them as the example. The command reads the newest 100,000 attempts at most.
+Errors that differ only in numbers, ids, times or quoted values are grouped as one cause, and
+the newest of them is shown as the example. At most the newest 100,000 attempts are read.
 
-ATTEMPTS counts failed attempts, and FAILED the deliveries that have no attempts left.`,
+ATTEMPTS counts the failed attempts. FAILED counts the deliveries that have failed for good.`,
 		Example: "  bridge errors --since 06:33",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		if batch != 0 && !since.IsZero() {

@@ -33,15 +33,17 @@ func (a *app) fireCommand() *cobra.Command {
 	var f fireFlags
 	cmd := &cobra.Command{
 		Use:   "fire NAME --payload JSON | fire --file FILE",
-		Short: "Write events, with one delivery for each receiver",
-		Long: `Write events, with one delivery for each receiver. Subscribers need no declaration here.
+		Short: "Fire one event, or many from a file",
+		Long: `Fire events. Each event gets one delivery for every receiver that listens for it. Subscribers
+get theirs too, even if they aren't declared here.
 
-In a --file, each line is one event: {"name": …, "payload": …}. A line can also have
-version, headers, dedupe_key, occurred_at and correlation_id. The flags set what a line
-leaves out. --dedupe-key goes to the first event without a key, so the file is written once.
+With --file, each line is one event: {"name": …, "payload": …}. A line can also set
+version, headers, dedupe_key, occurred_at and correlation_id, and the flags provide defaults
+for whatever it leaves out. --dedupe-key applies to the first event that doesn't have a key of
+its own, which keeps you from importing the same file twice.
 
-All lines are checked first, and then written in one transaction. The input of a pipe waits
-in a temporary file.
+All lines are validated first, and then written in a single transaction. Piped input is
+buffered in a temporary file.
 
 With --then, the events form a batch. When all their deliveries have finished, Waybill fires
 that completion event, whose payload says how many succeeded, failed or were cancelled. Add
@@ -78,19 +80,19 @@ that completion event, whose payload says how many succeeded, failed or were can
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.payload, "payload", "", "`JSON` payload; @FILE reads a file, and @- standard input")
+	flags.StringVar(&f.payload, "payload", "", "`JSON` payload; use @FILE to read a file, or @- for standard input")
 	flags.IntVar(&f.event.Version, "event-version", 1, "`version` of the payload")
 	flags.Var(&f.headers, "header", "event header as `NAME=VALUE`; can be repeated")
-	flags.StringVar(&f.event.DedupeKey, "dedupe-key", "", "write nothing if another event has this `key`")
+	flags.StringVar(&f.event.DedupeKey, "dedupe-key", "", "don't fire if an event with this `key` already exists")
 	const occurredUsage = "`time` of the event, as in 2026-12-01T09:30:00Z (default now)"
 	flags.Func("occurred-at", occurredUsage, func(text string) (err error) {
 		f.event.OccurredAt, err = parse.Time(text)
 		return err
 	})
 	flags.StringVar(&f.event.CorrelationID, "correlation-id", "", "`id` that related events share")
-	flags.StringVar(&f.file, "file", "", "`file` with one event per line; - is standard input")
+	flags.StringVar(&f.file, "file", "", "`file` with one event per line, or - for standard input")
 	flags.Func("then", "fire the events as a batch whose completion event has this `name`", once(&f.batch.Then))
-	flags.StringVar(&f.batch.Name, "batch-name", "", "`name` of the batch, for operators")
+	flags.StringVar(&f.batch.Name, "batch-name", "", "`name` to show for the batch in lists and the dashboard")
 	var counted []string
 	flags.Func("batch-receiver", "count only deliveries to this `receiver` for the batch; can be repeated", func(name string) error {
 		if name == "" {

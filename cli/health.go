@@ -15,16 +15,16 @@ func healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Check a running process's health",
-		Long: `Check whether a running process is healthy. The process must have --admin.
+		Long: `Check whether a running process is healthy. It must have been started with --admin.
 
-The exit status is 0 for a healthy process and 1 otherwise. Use the command as the health
-check of a container.`,
+The exit status is 0 if the process is healthy and 1 if it isn't, so you can use this command
+as a container's health check.`,
 		Example:     "  bridge health --admin 127.0.0.1:9090 --ready",
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{globalsInHelp: noFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if addr == "" {
-				return usagef("the address is missing: set --admin to that of the process")
+				return usagef("the address is missing: set --admin to the address that the process listens on")
 			}
 			if err := checkAddress(addr); err != nil {
 				return err
@@ -42,7 +42,7 @@ check of a container.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&addr, "admin", "", "`host:port` of the process")
+	cmd.Flags().StringVar(&addr, "admin", "", "`host:port` that the process was given as its --admin")
 	cmd.Flags().BoolVar(&ready, "ready", false, "also check its database and queue connections")
 	fromEnv(cmd.Flags(), "admin")
 	return cmd

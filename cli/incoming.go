@@ -21,8 +21,8 @@ func (a *app) incomingCommand() *cobra.Command {
 		Short: "List, retry or delete the rows inserted with SQL",
 		Long: `List the rows that programs have inserted with SQL, oldest first.
 
-A relay fires a row and deletes it, so the list is usually empty. A row that cannot be fired
-stays with its error, and relays try it again each minute, but not before its due_at.`,
+Relays delete each row as they fire its event, so this list is usually empty. If a row can't be
+fired, it stays here with its error, and relays retry it every minute once its due_at has passed.`,
 		Example: `  bridge incoming --failed
   bridge incoming 17 --show-payload`,
 		Args: cobra.ArbitraryArgs,
@@ -37,9 +37,9 @@ stays with its error, and relays try it again each minute, but not before its du
 		},
 	})
 	flags := cmd.Flags()
-	flags.BoolVar(&filter.Failed, "failed", false, "only rows that cannot be fired")
+	flags.BoolVar(&filter.Failed, "failed", false, "only rows that can't be fired")
 	flags.IntVar(&filter.Limit, "limit", 50, "print at most `N` rows")
-	flags.Int64Var(&filter.After, "after", 0, "start the page after the row with this `id`")
+	flags.Int64Var(&filter.After, "after", 0, "continue the list after the row with this `id`")
 	flags.BoolVar(&payload, "show-payload", false, "also print the first 2,000 bytes of each payload")
 	cmd.AddCommand(a.retryIncomingCommand(), a.deleteIncomingCommand())
 	return cmd
@@ -73,7 +73,7 @@ func listIncoming(cmd *cobra.Command, st store.Store, filter ops.IncomingFilter,
 
 func printIncoming(out io.Writer, rows []ops.IncomingRow, now time.Time) {
 	if len(rows) == 0 {
-		fmt.Fprintln(out, "no incoming rows wait; `bridge status` reports those that matched no receiver")
+		fmt.Fprintln(out, "no incoming rows are waiting; `bridge status` reports any that didn't match a receiver")
 		return
 	}
 	table := newTable(6, "ROW", "NAME", "INSERTED (UTC)", "DUE", "NEXT TRY", "ERROR")
@@ -99,11 +99,11 @@ func (a *app) retryIncomingCommand() *cobra.Command {
 	c := action{done: "retried", question: func(rows string) string { return rows + " incoming rows will be tried now" }}
 	cmd := &cobra.Command{
 		Use:   "retry [ID…]",
-		Short: "Try failed incoming rows again now",
-		Long: `Try failed incoming rows again now. Without ids, the command retries all of them.
+		Short: "Retry failed incoming rows now",
+		Long: `Retry failed incoming rows now. If you don't give any ids, all of them are retried.
 
-Relays also try them each minute, but not before their due_at. A row that fails again stays
-with its error.`,
+Relays also retry these rows every minute, once their due_at has passed. A row that fails again
+stays in the list with its error.`,
 		Example: "  bridge incoming retry\n  bridge incoming retry 17 18",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.changeIncoming(cmd, args, &c, ops.IncomingFilter{}, ops.RetryIncoming)
@@ -115,15 +115,15 @@ with its error.`,
 
 func (a *app) deleteIncomingCommand() *cobra.Command {
 	c := action{done: "deleted", question: func(rows string) string {
-		return rows + " incoming rows will be deleted, and their events are lost"
+		return rows + " incoming rows will be deleted, and their events will be lost"
 	}}
 	var filter ops.IncomingFilter
 	cmd := &cobra.Command{
 		Use:   "delete ID… | delete --failed",
 		Short: "Delete incoming rows without firing them",
-		Long: `Delete incoming rows, so that they are never fired. This cannot be undone.
+		Long: `Delete incoming rows, so that they are never fired. You can't undo this.
 
-The command skips the rows that a relay is firing at that moment.`,
+Rows that a relay is firing at that moment are skipped.`,
 		Example: `  bridge incoming delete 17 --reason 'inserted again with a correct payload'
   bridge incoming delete --failed --dry-run`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -133,7 +133,7 @@ The command skips the rows that a relay is firing at that moment.`,
 			return a.changeIncoming(cmd, args, &c, filter, ops.DeleteIncoming)
 		},
 	}
-	cmd.Flags().BoolVar(&filter.Failed, "failed", false, "delete the rows that cannot be fired")
+	cmd.Flags().BoolVar(&filter.Failed, "failed", false, "delete all rows that can't be fired")
 	c.addFlags(cmd, "rows")
 	return cmd
 }

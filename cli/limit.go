@@ -17,18 +17,19 @@ func (a *app) limitCommand() *cobra.Command {
 	action := ops.Action{By: operator()}
 	cmd := withJSON(&cobra.Command{
 		Use:   "limit [RECEIVER]",
-		Short: "Show or change a receiver's rate and concurrency",
-		Long: `Show or change a receiver's rate and concurrency, for all processes together.
+		Short: "Show or change a receiver's rate and concurrency limits",
+		Long: `Show or change a receiver's rate and concurrency limits. They apply across all processes.
 
-Without values, the command lists the limits in force, the declared ones, and what operators
-have set. A receiver needs no declared flow to get a limit.
+Without any values, the command lists the limits that are in effect, the declared limits, and
+operators' overrides. You can limit any receiver, even one that doesn't declare a flow.
 
-A change takes effect within 2 seconds. It replaces the declared value until --reset, even
-after a deployment. The value none lifts a limit. Values that you omit stay, but a new rate
-gets the default burst.
+A change takes effect within 2 seconds. It overrides the declared value until you use --reset,
+even after a deployment. To remove a limit, set it to none. Values that you leave out stay as
+they are, except that setting a rate resets the burst to its default.
 
-A limit applies to all deliveries together. With --per-key it applies to each key, and --target
-overrides that for one key. --reset deletes only the values of the limit that you select.`,
+By default, a limit applies to all of the receiver's deliveries together. With --per-key it
+applies to each key separately, and --target overrides that for one key. --reset only removes
+the overrides at the level that you select.`,
 		Example: `  bridge limit
   bridge limit crm.sync --rate 20/s --reason 'the CRM is overloaded'
   bridge limit crm.sync --per-key --rate 100/m --burst 10
@@ -64,14 +65,14 @@ overrides that for one key. --reset deletes only the values of the limit that yo
 	})
 	flags := cmd.Flags()
 	flags.Func("receiver", "receiver `name`, instead of the argument", once(&request.Receiver))
-	flags.Func("rate", "`runs` that may start, as in 20/s or 100/m, or none", limitValue(&request.Rate, parse.Rate))
-	flags.Func("burst", "`N` runs may start together (default one second's worth)",
+	flags.Func("rate", "maximum `rate` of runs, such as 20/s or 100/m, or none", limitValue(&request.Rate, parse.Rate))
+	flags.Func("burst", "let up to `N` runs start at once (default one second's worth)",
 		limitValue(&request.Burst, parse.Int))
-	flags.Func("concurrency", "`N` deliveries may be queued or running, or none", limitValue(&request.Concurrency, parse.Int))
+	flags.Func("concurrency", "at most `N` deliveries queued or running, or none", limitValue(&request.Concurrency, parse.Int))
 	flags.BoolVar(&request.PerKey, "per-key", false, "limit each key separately")
 	flags.Func("target", "limit only this `key`", once(&request.Target))
 	flags.BoolVar(&request.Reset, "reset", false, "restore the declared values")
-	flags.StringVar(&action.Reason, "reason", "", "your reason, which \"bridge show\" prints for other operators")
+	flags.StringVar(&action.Reason, "reason", "", reasonUsage)
 	return cmd
 }
 
@@ -103,7 +104,7 @@ func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) e
 	}
 	return printAs(cmd, limits, func(out io.Writer) {
 		if len(limits) == 0 {
-			fmt.Fprintln(out, "no receiver has order or limits")
+			fmt.Fprintln(out, "none of the receivers are ordered or limited")
 			return
 		}
 		table := newTable(5, "RECEIVER", "FOR", "IN FORCE", "DECLARED", "SET")

@@ -63,7 +63,7 @@ func (a *app) listCommand() *cobra.Command {
 	addFilterFlags(flags, &filter, &own)
 	flags.BoolVar(&showPayload, "show-payload", false, "also print the start of each payload")
 	flags.IntVar(&filter.Limit, "limit", 50, "print at most `N` deliveries")
-	flags.Int64Var(&filter.Before, "after", 0, "start the page after the delivery with this `id`")
+	flags.Int64Var(&filter.Before, "after", 0, "continue the list after the delivery with this `id`")
 	return cmd
 }
 

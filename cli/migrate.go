@@ -16,15 +16,16 @@ func (a *app) migrateCommand() *cobra.Command {
 	var steps stepFlags
 	cmd := &cobra.Command{
 		Use:   "migrate",
-		Short: "Create or update the tables",
-		Long: `Create or update the tables of the store, and those of River if it is the queue or its
-fallback. After a copy of the database, it also repairs the store's sequences.
+		Short: "Create or update Waybill's tables",
+		Long: `Create or update Waybill's tables, and River's too if you use River as the queue or as the
+fallback queue. If the database has been copied, this also repairs Waybill's sequences.
 
-Several processes can run it at the same time, and it can be repeated after any failure.
-Programs can keep running, unless the tables have format 1.
+It is safe to run this from several processes at once, and to repeat it after a failure. Your
+programs can keep running in the meantime, unless the tables are still in format 1.
 
---print writes the SQL for your own migration tool. Step N leads to format N. The SQL is for
-the kind of database in --store, and for PostgreSQL without it.`,
+If you use your own migration tool, --print writes the SQL instead of running it. Step N
+upgrades the tables to format N. The SQL is for PostgreSQL, unless --store names another
+kind of database.`,
 		Example: `  bridge migrate --store postgres://app:secret@localhost:5432/app
   bridge migrate --store postgres://app:secret@localhost:5432/app --backend river:
   bridge migrate --store mysql://app:secret@localhost:3306/app
@@ -53,9 +54,9 @@ the kind of database in --store, and for PostgreSQL without it.`,
 			return a.migrate(cmd, options)
 		},
 	}
-	cmd.Flags().BoolVar(&status, "status", false, "only show the format of the store's tables")
+	cmd.Flags().BoolVar(&status, "status", false, "show which format the tables are in, without migrating")
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the SQL without connecting")
-	cmd.Flags().IntVar(&steps.from, "from", 0, "print the steps that upgrade tables of this `format`")
+	cmd.Flags().IntVar(&steps.from, "from", 0, "print only the steps needed to upgrade from this `format`")
 	cmd.Flags().StringVar(&steps.only, "step", "", "print only this `step`: a number, or river")
 	return cmd
 }
@@ -72,7 +73,7 @@ func (a *app) migrate(cmd *cobra.Command, options wire.StoreOptions) error {
 	case state.Current():
 		printState(cmd, "store", changed)
 	default: // the role does not own the tables, and this release can use them
-		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store keeps format %d: migrate as its owner to get format %d\n",
+		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store is still in format %d: migrate as its owner to get format %d\n",
 			state.Format, state.Newest)
 	}
 	for _, url := range []string{a.backend, a.fallback} {

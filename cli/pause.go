@@ -25,14 +25,16 @@ func (a *app) pauseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pause LANE | pause RECEIVER [--target KEY]",
 		Short: "Pause a lane, a receiver or one of its keys",
-		Long: `Stop a lane or one receiver: relays claim none of its deliveries, and workers begin none.
-A name that is both means the lane, and --receiver then selects the receiver. An Asynq queue
-comes before a lane without receivers, and --queue always selects it.
+		Long: `Pause a lane or a receiver. No new deliveries start, but those that are already running finish.
+With --target, only that key of the receiver is paused. That takes effect within 2 seconds, and
+the key's deliveries keep their order.
 
-With --target, only one key of a receiver stops, within 2 seconds. Its deliveries keep their order.
+The pause lasts until you run "bridge resume", or for the time given with --for. A new pause
+replaces an earlier one.
 
-Running receivers finish. The pause ends after --for, or with "bridge resume". A new pause
-replaces an earlier one.`,
+If a lane and a receiver have the same name, the name means the lane, so use --receiver to pause
+the receiver. If an Asynq queue has the same name as a lane without receivers, the name means
+the queue. --queue always selects the queue.`,
 		Example: `  bridge pause mail --for 10m --reason 'provider is in maintenance'
   bridge pause --receiver crm.sync --reason 'wrong token, see ticket 4711'
   bridge pause crm.sync --target acme --reason 'acme is moving to a new CRM'`,
@@ -62,7 +64,7 @@ type pauseSubject struct {
 }
 
 func (s *pauseSubject) addFlags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.receiver, "receiver", "", "receiver `name`, even if a lane shares it")
+	cmd.Flags().StringVar(&s.receiver, "receiver", "", "`name` of the receiver; use this if a lane has the same name")
 	cmd.Flags().Func("target", "only this `key` of the receiver", once(&s.target))
 }
 
@@ -138,7 +140,7 @@ func (s pauseSubject) pause(
 func (s pauseSubject) stillRunning(ctx context.Context, st store.Store) (warnings []string) {
 	slots, err := ops.Running(ctx, st)
 	if err != nil {
-		return []string{"runs that have started continue, and they could not be counted: " + err.Error()}
+		return []string{"runs that have already started will continue, but counting them failed: " + err.Error()}
 	}
 	runs := map[string]int{}
 	for _, run := range slots.Runs {
@@ -169,20 +171,20 @@ func targetText(lane, receiver string) string {
 func pauseText(pause store.Pause, now time.Time) string {
 	end := "until it is resumed"
 	if !pause.Until.IsZero() {
-		end = fmt.Sprintf("until %s UTC (%s left)", ops.Clock(pause.Until, now), ops.Span(pause.Left))
+		end = fmt.Sprintf("until %s UTC, %s from now", ops.Clock(pause.Until, now), ops.Span(pause.Left))
 	}
-	paused, why := " is paused ", fmt.Sprintf("since %s UTC by %s", ops.Clock(pause.Since, now), printable(pause.By))
+	paused, why := " is paused ", fmt.Sprintf("by %s at %s UTC", printable(pause.By), ops.Clock(pause.Since, now))
 	switch pause.Cause {
 	case store.Throttled:
-		paused, why = " is paused automatically ", "because its destination asked to wait"
+		paused, why = " is paused automatically ", "because its destination asked Waybill to wait"
 	case store.SlotsHeld:
-		paused, why = " is paused automatically ", "because it held the slots of others"
+		paused, why = " is paused automatically ", "because it was occupying slots that other receivers need"
 	}
 	subject := targetText(pause.Lane, pause.Receiver)
 	if pause.AsynqQueue != "" {
 		subject = "queue " + printable(pause.AsynqQueue)
 	}
-	return subject + paused + end + ", " + why + ": " + printable(pause.Reason)
+	return subject + paused + end + " (" + why + "): " + printable(pause.Reason)
 }
 
 // printOtherPauses prints the pauses of keys and schedules that no problem names. separator goes before the first.
@@ -217,13 +219,13 @@ func (a *app) printPause(out io.Writer, text, fix string) {
 
 // addEffectFlags adds the flags of a command that prints an ops.Effect.
 func addEffectFlags(cmd *cobra.Command, action *ops.Action) {
-	withJSON(cmd).Flags().BoolVar(&action.DryRun, "dry-run", false, "change nothing, and print what would happen")
+	withJSON(cmd).Flags().BoolVar(&action.DryRun, "dry-run", false, "print what would happen, without changing anything")
 }
 
 // addPauseFlags adds the length and the reason of a pause to a command that has its RunE.
 func addPauseFlags(cmd *cobra.Command, length *time.Duration, action *ops.Action) {
-	cmd.Flags().DurationVar(length, "for", 0, "length of the pause (default until it is resumed)")
-	cmd.Flags().StringVar(&action.Reason, "reason", "", "your reason, which the status shows; required")
+	cmd.Flags().DurationVar(length, "for", 0, "how long to pause (default until you resume it)")
+	cmd.Flags().StringVar(&action.Reason, "reason", "", "why you are pausing it, shown in the status (required)")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("for") && *length <= 0 {

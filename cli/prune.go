@@ -16,8 +16,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-const filesStay = "files do not shrink, because the space is used again; " +
-	"VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them and locks tables"
+const filesStay = "the database's files won't shrink, because it reuses the freed space; " +
+	"VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them, but locks the tables"
 
 func (a *app) pruneCommand() *cobra.Command {
 	var p action
@@ -27,13 +27,14 @@ func (a *app) pruneCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "prune",
 		Short: "Delete old events with their deliveries",
-		Long: `Delete events whose last delivery settled long ago, together with their deliveries.
+		Long: `Delete events whose last delivery finished long ago, together with their deliveries. You rarely
+need this command, because relays do the same every minute unless you have turned that off.
 
-Owed deliveries and their events always stay. Relays do the same every minute, unless that is turned off.
-An event with its own deletion time is deleted then, regardless of --older-than.
-WAYBILL_KEEP=forever stops only the relays: this command then uses 30 days.
+Unfinished deliveries and their events are never deleted. An event that has its own retention
+is deleted when that ends, regardless of --older-than. WAYBILL_KEEP=forever only stops the
+relays from pruning: this command then uses 30 days.
 
-The files of the database do not shrink, because the database uses the free space again.`,
+The database's files won't shrink, because the database reuses the freed space.`,
 		Example: `  bridge prune --dry-run
   bridge prune --older-than 7d`,
 		Args: cobra.NoArgs,
@@ -52,7 +53,7 @@ The files of the database do not shrink, because the database uses the free spac
 				p.done = "pruned"
 				p.counted = 1000
 				p.question = func(rows string) string {
-					return fmt.Sprintf("%s events that settled more than %s ago, or are past their own time, "+
+					return fmt.Sprintf("%s events that finished more than %s ago, or whose own retention has ended, "+
 						"will be deleted with their deliveries", rows, olderThan)
 				}
 				p.change = func(ctx context.Context, limit int, action ops.Action) (_ int, err error) {
@@ -75,7 +76,7 @@ The files of the database do not shrink, because the database uses the free spac
 			})
 		},
 	}
-	const usage = "delete what settled longer than this `time` ago (default --keep)"
+	const usage = "delete events that finished more than this `time` ago (default --keep)"
 	cmd.Flags().Func("older-than", usage, func(text string) (err error) {
 		olderThan = text
 		keep, err = parse.PositiveDuration(text)

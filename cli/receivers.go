@@ -20,18 +20,19 @@ func (a *app) receiversCommand() *cobra.Command {
 	var quietFor time.Duration
 	cmd := withJSON(&cobra.Command{
 		Use:   "receivers",
-		Short: "List the receivers and how long they are retried",
-		Long: `List the declared receivers and how long they are retried.
+		Short: "List the receivers and their retry settings",
+		Long: `List the declared receivers and their retry settings.
 
-ATTEMPTS is how many runs may fail, and the time between the first and the last of them.
-Up to a fifth of that time is added at random.
+ATTEMPTS shows how many attempts a delivery gets, and the time from the first to the last one.
+Random jitter can add up to a fifth to that time.
 
-A second table has the declared order and limits. "bridge limit" shows those in force.
+A second table shows the declared ordering and limits. To see the limits that are in effect
+right now, use "bridge limit".
 
-Without a file of receivers, the command lists those of the running relays and workers, with
-their lanes, and all subscribers.
+If you don't give a receivers file, the command lists the receivers of the running relays and
+workers, with their lanes, and all subscribers.
 
---last-success and --quiet-for read from the store when each receiver last succeeded.`,
+--last-success and --quiet-for look up in the database when each receiver last succeeded.`,
 		Example: "  bridge receivers --receivers receivers.yaml\n  bridge receivers --quiet-for 26h",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -61,7 +62,7 @@ their lanes, and all subscribers.
 		},
 	})
 	cmd.Flags().BoolVar(&lastSuccess, "last-success", false, "list when each receiver last succeeded")
-	cmd.Flags().DurationVar(&quietFor, "quiet-for", 0, "only receivers without a success in this `time`")
+	cmd.Flags().DurationVar(&quietFor, "quiet-for", 0, "only receivers that haven't succeeded within this `time`")
 	return cmd
 }
 

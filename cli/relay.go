@@ -40,20 +40,20 @@ func (a *app) relayCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "relay",
 		Short: "Move due deliveries to the queue",
-		Long: `Move due deliveries from the database to the queue, until SIGTERM or SIGINT.
+		Long: `Move due deliveries from the database to the queue. Runs until it gets SIGTERM or SIGINT.
 
-Without --all-lanes or --lane, a relay serves only the lane default. Several relays can
-serve the same lane.
+A relay only serves the lane named "default", unless you use --lane or --all-lanes. You can run
+several relays for the same lane.
 
-The receivers of a lane with in_relay: true run in this process, without a queue. With
---backend local: all receivers do.
+If a lane has in_relay: true, its receivers run inside this process, without a queue. With
+"--backend local:", all receivers do.
 
-A relay lets only as many messages wait in the queue as workers start within --max-wait.
-The rest of a backlog waits in the database. With --no-window the relay enqueues all due
-deliveries at once.
+The relay keeps the queue short: it only enqueues as many messages as the workers can start
+within --max-wait, and leaves the rest of a backlog in the database. Use --no-window to enqueue
+all due deliveries at once.
 
-Each minute a relay deletes events, with their history, whose last delivery settled longer
-ago than --keep. It never deletes what is owed.`,
+Every minute, the relay also deletes events whose last delivery finished more than --keep ago,
+along with their history. It never deletes unfinished deliveries.`,
 		Example: `  bridge relay --all-lanes
   bridge relay --lane mail --lane crm --admin 127.0.0.1:9090
   bridge relay --once --limit 10
@@ -79,10 +79,10 @@ ago than --keep. It never deletes what is owed.`,
 	flags.BoolVar(&f.once, "once", false, "move all due deliveries, print how many, and exit")
 	flags.IntVar(&f.limit, "limit", 0, "with --once: move at most `N` deliveries per lane")
 	flags.IntVar(&f.passes, "passes", 0, "exit after `N` database polls")
-	flags.IntVar(&f.batchSize, "batch-size", 100, "maximum deliveries per claim")
-	flags.StringVar(&f.id, "worker-id", "", "name in the relay's id, instead of host:pid")
+	flags.IntVar(&f.batchSize, "batch-size", 100, "maximum number of deliveries to claim at a time")
+	flags.StringVar(&f.id, "worker-id", "", "name to use in the relay's id, instead of host:pid")
 	flags.DurationVar(&f.maxWait, "max-wait", 0,
-		"longest that a message should stay queued (default 10s, or a quarter of the queue lease)")
+		"how long a message should wait in the queue at most (default 10s, or a quarter of the queue lease)")
 	flags.BoolVar(&f.noWindow, "no-window", false, "enqueue all due deliveries at once")
 	fromEnv(flags, "lane", "batch-size", "worker-id", "max-wait")
 	f.addPollFlag(flags)

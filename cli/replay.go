@@ -15,17 +15,18 @@ func (a *app) replayCommand() *cobra.Command {
 	var r replay
 	cmd := &cobra.Command{
 		Use:   "replay EVENT… | replay --receiver KEY [EVENT…] | replay --all-receivers",
-		Short: "Create deliveries that receivers have missed",
-		Long: `Create the deliveries that receivers have missed, for example because they are new.
+		Short: "Deliver past events to receivers that missed them",
+		Long: `Deliver past events to a receiver that missed them, for example because you added it later.
 
-The command looks at all recorded events, or at those that the ids and flags select. With
-ids and no --receiver it takes all receivers. It skips events for which the receiver has a
-delivery, unless you add --new-targets or --reopen. It never changes an owed delivery.
+The command goes through all recorded events, or those that you select with ids and flags. If
+you give event ids without --receiver, it replays them for all receivers. It skips events that
+the receiver already has a delivery for, unless you add --new-targets or --reopen, and it never
+changes an unfinished delivery.
 
-A scheduled delivery is due as if it had been fired with its event. --limit never splits
-a receiver's targets of one event.
+A scheduled delivery gets the same due time that it would have had when its event was fired.
+--limit never stops partway through a receiver's targets for one event.
 
-Receivers that are declared in Go need the program that declares them.`,
+If a receiver is declared in Go, run this command from the program that declares it.`,
 		Example: `  bridge replay --receiver audit.log --since 7d
   bridge replay --receiver audit.log --event-name order.placed --dry-run
   bridge replay --reopen 41 42`,
@@ -58,7 +59,7 @@ Receivers that are declared in Go need the program that declares them.`,
 	flags.BoolVar(&r.NewTargets, "new-targets", false, "include targets added after the event")
 	flags.BoolVar(&r.Reopen, "reopen", false,
 		"also resend succeeded, failed and cancelled deliveries; implies --new-targets")
-	flags.BoolVar(&r.Early, "early", false, "make even scheduled deliveries due now")
+	flags.BoolVar(&r.Early, "early", false, "make scheduled deliveries due now too")
 	r.addFlags(cmd, "deliveries")
 	return cmd
 }
@@ -91,7 +92,7 @@ func (r *replay) run(cmd *cobra.Command, st store.Store) error {
 		}
 		text += " will be created"
 		if r.Reopen {
-			text += ", and " + words.Grouped(did.Reopened) + " settled ones will be sent again"
+			text += ", and " + words.Grouped(did.Reopened) + " finished ones will be sent again"
 		}
 		return text + r.alsoEarly()
 	}
@@ -117,7 +118,7 @@ func (r *replay) run(cmd *cobra.Command, st store.Store) error {
 		return nil
 	}
 	if !r.Reopen {
-		fmt.Fprintln(cmd.OutOrStdout(), "add --reopen to send settled deliveries again")
+		fmt.Fprintln(cmd.OutOrStdout(), "add --reopen to send finished deliveries again")
 	} else if r.Events.IDs != nil {
 		fmt.Fprintln(cmd.OutOrStdout(), "add --receiver to see the reason for each event")
 	}

@@ -16,7 +16,7 @@ func TestReplayReopens(t *testing.T) {
 		b.fails(1, []string{"delivery 1 does not match"}, "retry", "--wait", "1", "--receiver", "mail")
 		b.session(`$ bridge replay --all-receivers
 replayed: 0
-add --reopen to send settled deliveries again
+add --reopen to send finished deliveries again
 $ bridge cancel --event 1,2
 cancelled: 2
 $ bridge replay 1 --reopen

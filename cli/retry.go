@@ -19,27 +19,28 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
+const mayStillRun = "a worker that has only lost its connection may still be running them"
+
 func (a *app) retryCommand() *cobra.Command {
 	r := retry{app: a, timeout: time.Minute}
 	cmd := &cobra.Command{
 		Use:   "retry [ID…]",
-		Short: "Send failed deliveries again",
-		Long: `Send failed deliveries again, the oldest first. They get all their attempts again.
+		Short: "Retry failed deliveries",
+		Long: `Retry failed deliveries, oldest first. Each one gets a fresh set of attempts.
 
-Usually you give --receiver, after its destination has been repaired. Add --now to include
-the deliveries that still wait for their next attempt.
+Typically you run this with --receiver once its destination is working again. Add --now to also
+retry the deliveries that are still waiting out their backoff. To test the destination first, use
+--wait, which sends only the oldest waiting or failed delivery and prints the response.
 
-An ID is the number of a delivery, or the id of an Asynq task. "event 4711" and "task 4711"
-say what a number is. A task that was deleted in Asynq is retried only by its id.
+An ID is a delivery's number or an Asynq task's id. If a number means something else, write
+"event 4711" or "task 4711". A task that was deleted in Asynq can only be retried by its id.
 
---wait sends only the oldest delivery that waits or has failed, and prints the answer. This
-shows whether a destination works again.
+A delivery that is scheduled for later keeps its due time, even if it was cancelled. To run it
+now, use --early or --status scheduled.
 
-A delivery that is scheduled for later keeps its time, even if it was cancelled. With --early
-or --status scheduled it is due now.
-
---lost frees the runs of lost workers that have not restarted by themselves within seconds. A
-worker that is only cut off from the database could still be running them.`,
+If a worker dies and its deliveries haven't restarted automatically within seconds, --lost
+releases them. Make sure that the worker is really gone: if it has only lost its database
+connection, it may still be running them.`,
 		Example: `  bridge retry --receiver crm.notify --now
   bridge retry 4711
   bridge retry --batch 7
@@ -77,15 +78,15 @@ worker that is only cut off from the database could still be running them.`,
 		r.Rate, err = parse.PositiveRate(text)
 		return err
 	})
-	flags.BoolVar(&r.wait, "wait", false, "send one delivery and print the destination's answer")
-	flags.DurationVar(&r.timeout, "timeout", r.timeout, "how long --wait waits for the answer")
+	flags.BoolVar(&r.wait, "wait", false, "send one delivery and print the destination's response")
+	flags.DurationVar(&r.timeout, "timeout", r.timeout, "how long --wait waits for the response")
 	flags.BoolVar(&r.Early, "early", false, "include scheduled deliveries, and make them due now")
-	flags.BoolVar(&r.Lost, "lost", false, "only runs of workers whose heartbeats have stopped")
+	flags.BoolVar(&r.Lost, "lost", false, "only deliveries running on workers that have stopped sending heartbeats")
 	r.addFlags(cmd, "deliveries")
 	groupFlags(cmd, "Select deliveries",
 		"receiver", "batch", "since", "error", "event", "target", "status", "correlation-id", "dedupe-key", "key", "queue")
-	groupFlags(cmd, "Include those that have not failed", "now", "early", "lost")
-	groupFlags(cmd, "Send with care", "dry-run", "rate", "limit", "wait", "timeout")
+	groupFlags(cmd, "Include deliveries that haven't failed", "now", "early", "lost")
+	groupFlags(cmd, "Control how they are sent", "dry-run", "rate", "limit", "wait", "timeout")
 	return cmd
 }
 
@@ -105,7 +106,7 @@ func (r *retry) check(args []string) error {
 	case r.wait && (len(ids) > 1 || r.DryRun):
 		return usagef("--wait sends one delivery: omit the other ids and --dry-run")
 	case r.Lost && (r.wait || r.Waiting || r.Early):
-		return usagef("--lost takes only the runs of killed workers: omit --wait, --now and --early")
+		return usagef("--lost only selects the runs of killed workers: omit --wait, --now and --early")
 	case r.timeout <= 0:
 		return usagef("--timeout %s: use a time above 0", r.timeout)
 	case len(ids) == 0 && !r.Lost && r.own == (port.OwnIDs{}) && reflect.ValueOf(r.filter).IsZero():
@@ -125,7 +126,7 @@ func (r *retry) run(cmd *cobra.Command) error {
 	}
 	if r.Lost {
 		r.question = func(rows string) string {
-			return fmt.Sprintf("%s lost runs%s will start again; a worker that is only cut off could still be running them",
+			return fmt.Sprintf("%s lost runs%s will start again; "+mayStillRun,
 				rows, ofSelection(r.filter))
 		}
 	} else if err := r.warn(cmd, r.filter); err != nil {
@@ -137,10 +138,10 @@ func (r *retry) run(cmd *cobra.Command) error {
 	case err != nil:
 		return err
 	case r.Lost && retried == 0:
-		fmt.Fprintln(cmd.OutOrStdout(), "a run counts as lost after its worker has sent no heartbeat for 30 seconds")
+		fmt.Fprintln(cmd.OutOrStdout(), "a run only counts as lost once its worker hasn't sent a heartbeat for 30 seconds")
 		return nil
 	case r.Lost:
-		fmt.Fprintln(cmd.OutOrStdout(), "a worker that is only cut off could still be running them")
+		fmt.Fprintln(cmd.OutOrStdout(), mayStillRun)
 	case r.filter.IDs != nil:
 		if err := explainDeliveries(cmd, r.store, r.filter.IDs, retried); err != nil {
 			return err
@@ -176,7 +177,7 @@ func (r *retry) explainNone(cmd *cobra.Command) error {
 		r.app.printFix(out, o.Fix)
 	}
 	if len(owed) > 0 && owed[0].Example.LastError != "" && !r.Waiting && r.filter.Status == "" {
-		fmt.Fprintln(out, "add --now to end the wait for their next attempt")
+		fmt.Fprintln(out, "add --now to retry them without waiting for their next attempt")
 	}
 	return r.suggestEarly(cmd)
 }
@@ -227,7 +228,7 @@ func (r *retry) explainPause(cmd *cobra.Command) error {
 	}
 	why, fix, err := ops.Paused(cmd.Context(), r.store, receiver)
 	if err == nil && why != "" {
-		wait := "they wait"
+		wait := "they will wait"
 		if r.DryRun {
 			wait = "they would wait"
 		}

@@ -16,10 +16,10 @@ func (a *app) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run relays and a worker for all lanes in one process",
-		Long: `Run relays and a worker for all lanes in one process, until SIGTERM or SIGINT.
+		Long: `Run relays and a worker for all lanes in one process, until it gets SIGTERM or SIGINT.
 
-Several of these processes can run at the same time, even alongside separate relays and
-workers. With --backend local: no task queue is needed.`,
+You can run several of these processes at once, even alongside separate relays and workers.
+With "--backend local:", you don't need a task queue at all.`,
 		Example: `  bridge run
   bridge run --store sqlite:waybill.db --backend local: --receivers receivers.yaml`,
 		Args:        cobra.NoArgs,

@@ -17,11 +17,12 @@ const shownRuns = 50
 func (a *app) runningCommand() *cobra.Command {
 	return a.look(&cobra.Command{
 		Use:   "running",
-		Short: "Show which receivers hold the workers' slots, longest runs first",
-		Long: `Show which receivers hold the workers' slots, longest runs first.
+		Short: "Show what is occupying the workers' slots, longest runs first",
+		Long: `Show what is occupying the workers' slots, longest runs first.
 
-WAITING counts the deliveries that are due. Paused receivers are left out unless they hold a
-slot. The last column says if deliveries wait for order or limits, and not for a slot.`,
+WAITING counts the deliveries that are due. Paused receivers are only listed if they are using a
+slot. The last column tells you when deliveries are waiting for ordering or a limit rather than
+for a free slot.`,
 		Example: "  bridge running",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		slots, err := ops.Running(cmd.Context(), st)

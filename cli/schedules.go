@@ -19,8 +19,8 @@ func (a *app) schedulesCommand() *cobra.Command {
 		Short: "List or change the schedules",
 		Long: `List the schedules with their last and next times, in UTC.
 
-The command reads them from the store, so it needs no file of receivers. RELAYS is the number
-of running processes that fire a schedule. It does not count 'relay --once'.`,
+The schedules are read from the database, so you don't need a receivers file. RELAYS is the
+number of running processes that can fire the schedule, not counting "relay --once".`,
 		Example: "  bridge schedules\n  bridge schedules --json | jq -r '.[] | select(.overdue_seconds) | .name'",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		schedules, err := ops.Schedules(cmd.Context(), st)
@@ -37,10 +37,12 @@ func (a *app) runScheduleCommand() *cobra.Command {
 	return a.scheduleAction(&cobra.Command{
 		Use:   "run NAME",
 		Short: "Fire a schedule's event once, now",
-		Long: `Fire the event of a schedule once, now, even if it is paused. Its regular times stay.
+		Long: `Fire a schedule's event once, right now, even if the schedule is paused. This doesn't affect its
+regular times.
 
-The command stores a request. A running relay that declares the schedule fires it at its next
-poll, by default within a second. "bridge schedules" shows whether it has fired.`,
+The command only records your request. A running relay that declares the schedule fires it the
+next time it polls, which by default is within a second. Run "bridge schedules" to see whether
+it has fired.`,
 		Example: "  bridge schedules run report.daily --reason 'the morning run had wrong prices'",
 	}, ops.RunSchedule)
 }
@@ -50,10 +52,12 @@ func (a *app) pauseScheduleCommand() *cobra.Command {
 	action := ops.Action{By: operator()}
 	cmd := &cobra.Command{
 		Use:   "pause NAME",
-		Short: "Skip a schedule's times for a while",
-		Long: `Skip the times of a schedule. They do not fire later. Events that have fired are delivered.
+		Short: "Pause a schedule",
+		Long: `Pause a schedule. Any times that fall within the pause are skipped, and won't be made up later.
+Events that have already fired are still delivered.
 
-The pause ends after --for, or with "bridge schedules resume". A new pause replaces an earlier one.`,
+The pause lasts until you run "bridge schedules resume", or for the time given with --for. A new
+pause replaces an earlier one.`,
 		Example: "  bridge schedules pause stock.sync --for 2h --reason 'stocktaking'",
 	}
 	a.withScheduleChange(cmd, &action,
@@ -75,7 +79,7 @@ func (a *app) resumeScheduleCommand() *cobra.Command {
 func (a *app) removeScheduleCommand() *cobra.Command {
 	return a.scheduleAction(&cobra.Command{
 		Use:     "remove NAME",
-		Short:   "Forget a schedule that no running relay declares",
+		Short:   "Remove a schedule that no running relay declares",
 		Example: "  bridge schedules remove report.weekly",
 	}, ops.RemoveSchedule)
 }
@@ -86,7 +90,7 @@ type scheduleChange func(ctx context.Context, st store.Store, name string, actio
 // scheduleAction completes a command whose reason is optional.
 func (a *app) scheduleAction(cmd *cobra.Command, change scheduleChange) *cobra.Command {
 	action := ops.Action{By: operator()}
-	cmd.Flags().StringVar(&action.Reason, "reason", "", "your reason, which \"bridge show\" prints for other operators")
+	cmd.Flags().StringVar(&action.Reason, "reason", "", reasonUsage)
 	return a.withScheduleChange(cmd, &action, change)
 }
 

@@ -40,25 +40,25 @@ func (a *app) showCommand() *cobra.Command {
 		Short: "Show what happened to a delivery or event",
 		Long: `Show what happened to a delivery or an event.
 
-The first line about a delivery says in one sentence whether it has arrived, or why it has
-not and what happens next.
+For a delivery, the first line tells you whether it has been delivered and, if not, why and what
+happens next. The table below it includes who retried or cancelled it, when and why. Payloads can
+be confidential, so they are only printed if you add --show-payload.
 
-ID is the number of a delivery, or the id of an Asynq task as asynqmon shows it. If the ids of
-your tasks are numbers, write "delivery 4711" or "task 4711". The command finds any task of
-asynq.Outbox, but a task from an earlier release must be among the newest 100,000 events.
+ID is a delivery's number, or an Asynq task's id as asynqmon shows it. If your task ids are
+numbers, write "delivery 4711" or "task 4711" to say which you mean. Any task from asynq.Outbox
+can be found, but one written by an earlier release must be among the newest 100,000 events.
 
-ID can also be a dedupe key or a correlation id. If that is a number, use its flag. The
-command looks for a correlation id in the events with owed or failed deliveries, in the
-newest 100,000, and in all since --since.
+ID can also be a dedupe key or a correlation id. If that is a number, use --dedupe-key or
+--correlation-id. The search for a correlation id covers events with unfinished or failed
+deliveries, the newest 100,000 events, and all events since --since.
 
-With --payload, the command searches the newest 100,000 events, or all since --since, for
-a value in their payload. KEY is a field of the payload, or a path such as
-customer.email. It prints the newest 20 events that match. No payload is printed without
---show-payload, because payloads can be confidential.
+--payload searches for a value in the payloads of the newest 100,000 events, or of all events
+since --since, and prints the newest 20 matches. KEY is a field of the payload, or a path such
+as customer.email.
 
-The table about a delivery also says who retried or cancelled it, when and why. All that
-operators did is in events: search for action=retry, or for replay, cancel, prune, pause,
-resume, limit, dismiss, unsubscribe, retry_incoming or delete_incoming.`,
+Every operator action is recorded as an event too. To find them, search for action=retry, or for
+replay, cancel, prune, pause, resume, limit, dismiss, unsubscribe, retry_incoming or
+delete_incoming.`,
 		Example: `  bridge show 18012
   bridge show event 4711 --show-payload
   bridge show 1f0c2a4e-7e1d-4b0e-9d5a-2f5f8f6f4a01
@@ -151,10 +151,10 @@ func (a *app) showFound(cmd *cobra.Command, f showFlags) error {
 		}
 		found := plural(len(events), "event", "events")
 		if len(events) == 0 {
-			found = "none; this shows the keys of a payload: " + a.named(command.ShowPayload)
+			found = "none; to see which keys a payload has: " + a.named(command.ShowPayload)
 		} else if len(events) > shownEvents {
 			events = events[:shownEvents]
-			found = fmt.Sprintf("more than %d events, the newest follow", shownEvents)
+			found = fmt.Sprintf("more than %d events, showing the newest", shownEvents)
 		}
 		fmt.Fprintf(cmd.ErrOrStderr(), "searched %s for %s: found %s\n", where, printable(f.payload), found)
 		return a.printEvents(cmd, events)
@@ -168,7 +168,7 @@ func (a *app) showOwn(cmd *cobra.Command, st store.Store, f showFlags) error {
 		return err
 	}
 	if n := len(filter.Events); n > shownEvents {
-		fmt.Fprintf(cmd.ErrOrStderr(), "found %d events, the newest %d follow\n", n, shownEvents)
+		fmt.Fprintf(cmd.ErrOrStderr(), "found %d events, showing the newest %d\n", n, shownEvents)
 	}
 	var events []ops.EventDetails
 	for _, id := range filter.Events[:min(len(filter.Events), shownEvents)] {
@@ -278,7 +278,7 @@ func (a *app) printEvent(out io.Writer, e *ops.EventDetails) {
 	}
 	switch {
 	case e.PayloadBytes == 0:
-		fields.add("payload", "deleted, because the event's Keep is over")
+		fields.add("payload", "deleted, because the event's Keep period has ended")
 	case e.Payload == nil:
 		fields.add("payload", fmt.Sprintf("%d bytes, see --show-payload", e.PayloadBytes))
 	default:

@@ -65,7 +65,7 @@ func TestPrintStatus(t *testing.T) {
    Once the destination is back, retry now:
       shop retry --now --receiver crm.notify
 
-receiver mail.receipt is paused until it is resumed, since 05:41:36 UTC by ann@host: maintenance
+receiver mail.receipt is paused until it is resumed (by ann@host at 05:41:36 UTC): maintenance
 
 RECEIVER      LANE  WAITING  SCHEDULED  RUNNING  RETRYING  FAILED  IN/MIN  DONE/MIN  OLDEST  DONE IN
 crm.notify    crm         0          0        1       121     339      60         0   3 min     down

@@ -16,10 +16,11 @@ func (a *app) subscriptionsCommand() *cobra.Command {
 	return a.look(&cobra.Command{
 		Use:   "subscriptions",
 		Short: "List the receivers that get other programs' events",
-		Long: `List the receivers that get the events of programs that do not declare them.
+		Long: `List the subscribers: receivers that also get events from programs that don't declare them.
 
-SERVED is when a relay that declares the receiver last ran, to the hour. UNPLANNED is the number
-of events for which that relay has not created the deliveries yet. They stay until it has.`,
+SERVED is when a relay that declares the receiver was last running, to the hour. UNPLANNED is
+the number of events that this relay hasn't created deliveries for yet. Those events are kept
+until it has.`,
 		Example: "  bridge subscriptions",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		all, err := ops.Subscriptions(cmd.Context(), st)

@@ -79,16 +79,16 @@ func TestQuestion(t *testing.T) {
 		out    string
 		screen string
 	}{
-		{"retry --receiver crm", "\n", "", question + "\r\nnothing is changed\r\n"},
-		{"retry --receiver crm", "n\n", "", question + "n\r\nnothing is changed\r\n"},
-		{"cancel --all --receiver mail", "n\n", "", "101 pending deliveries of mail will not be sent. Continue? [y/N] n\r\nnothing is changed\r\n"},
+		{"retry --receiver crm", "\n", "", question + "\r\nnothing was changed\r\n"},
+		{"retry --receiver crm", "n\n", "", question + "n\r\nnothing was changed\r\n"},
+		{"cancel --all --receiver mail", "n\n", "", "101 pending deliveries of mail will not be sent. Continue? [y/N] n\r\nnothing was changed\r\n"},
 		{"retry --receiver crm --dry-run", "", "would be retried: 101\n", ""},
 		{"retry --receiver crm --limit 1", "", "retried: 1\n", ""},
 		{"retry --receiver crm --limit 100 --yes", "", "retried: 100\n", ""},
 		{"cancel --all --receiver crm", "y\n", "cancelled: 101\n", "101 pending deliveries of crm will not be sent. Continue? [y/N] y\r\n"},
 		{"retry --status cancelled --yes", "", "retried: 101\n", ""},
 		{"cancel --all --yes", "", "cancelled: 202\n", ""},
-		{"prune --older-than 1us", "no\n", "", "106 events that settled more than 1us ago, or are past their own time, will be deleted with their deliveries. Continue? [y/N] no\r\nnothing is changed\r\n"},
+		{"prune --older-than 1us", "no\n", "", "106 events that finished more than 1us ago, or whose own retention has ended, will be deleted with their deliveries. Continue? [y/N] no\r\nnothing was changed\r\n"},
 	} {
 		tty := newTerminal(t)
 		var answer func()
@@ -113,7 +113,7 @@ func TestAnswerConcernsOnlyWhatWasAsked(t *testing.T) {
 		b.succeeds("cancel", "1")
 		io.WriteString(tty, "y\n")
 	}, "cancel", "--all")
-	if want := "cancelled: 100\nleft alone, because they changed after they were counted: 1\n"; got.out != want {
+	if want := "cancelled: 100\nskipped, because they changed while the command was running: 1\n"; got.out != want {
 		t.Errorf("output %q, want %q", got.out, want)
 	}
 }

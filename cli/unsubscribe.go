@@ -17,13 +17,15 @@ func (a *app) unsubscribeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unsubscribe RECEIVER",
 		Short: "End a receiver's subscription",
-		Long: `End the subscription of a receiver. Programs that do not declare it then record nothing for it.
+		Long: `End a receiver's subscription, so that it no longer gets events from programs that don't
+declare it.
 
-The command drops the events that wait for the receiver's relay, and prints how many. Other
-receivers keep them, and "bridge replay" can still deliver them until they are deleted.
-Deliveries that the relay has already created stay.
+Events that are still waiting for the receiver's relay won't be delivered to it, and the command
+prints how many there were. Other receivers still get them, and "bridge replay" can deliver them
+until they are pruned. Deliveries that the relay has already created aren't affected.
 
-Also remove the receiver or its Subscribe. Otherwise its relay subscribes again at its next start.`,
+Remember to remove the receiver, or its Subscribe option, from your program. Otherwise its relay
+will subscribe again the next time it starts.`,
 		Example: `  bridge unsubscribe billing.invoice --dry-run
   bridge unsubscribe billing.invoice --reason 'the service is removed'`,
 		Annotations: map[string]string{notForTasks: "true"},
@@ -57,7 +59,7 @@ func unsubscribe(cmd *cobra.Command, st store.Store, receiver string, c *action)
 		fmt.Fprintf(out, "the subscription of %s has ended\n", printable(receiver))
 	}
 	if slices.ContainsFunc(all, func(s ops.Subscription) bool { return s.Receiver == receiver && s.Served }) {
-		fmt.Fprintln(out, "a running relay declares it with Subscribe, and subscribes again at its next start")
+		fmt.Fprintln(out, "a running relay still declares it with Subscribe, and will subscribe again when it restarts")
 	}
 	return nil
 }

@@ -15,9 +15,9 @@ func versionCommand() *cobra.Command {
 		Short: "Show this program's version and commit",
 		Long: `Show this program's version and commit.
 
-The version of Waybill's own commands is a release of CHANGELOG.md, followed by the commit
-if Go has recorded it. An application that has these commands shows its own version and
-commit, and Waybill's release in the line "waybill". In JSON, "release" is always Waybill's.`,
+Waybill's own binaries print a release from CHANGELOG.md, followed by the commit if Go recorded
+it. An application that embeds these commands prints its own version and commit, and Waybill's
+release on the line "waybill". In JSON, "release" is always Waybill's.`,
 		Example:     "  bridge version\n  bridge version --json | jq -r .release",
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{globalsInHelp: noFlags},

@@ -16,12 +16,13 @@ func (a *app) workerCommand() *cobra.Command {
 	var id string
 	cmd := &cobra.Command{
 		Use:   "worker",
-		Short: "Run receivers for the queue's messages",
-		Long: `Run receivers for the queue's messages, until SIGTERM or SIGINT.
+		Short: "Read messages from the queue and run their receivers",
+		Long: `Read messages from the queue and run their receivers, until the process gets SIGTERM or SIGINT.
+You can run as many workers as you need.
 
-Several workers can run at the same time. After the signal a worker takes no more messages,
-and its receivers have until the end of --drain to finish. It cancels the rest, and other
-workers run those deliveries again.`,
+When it gets the signal, the worker stops fetching messages and gives running receivers the time
+in --drain to finish. It then cancels any that are left, and other workers run those deliveries
+again.`,
 		Example: `  bridge worker
   bridge worker --slots 50 --drain 60s
   bridge worker --lane mail --admin 127.0.0.1:9090`,
@@ -55,7 +56,7 @@ workers run those deliveries again.`,
 	}
 	flags := cmd.Flags()
 	flags.StringSliceVar(&lanes, "lane", nil, "`lane` to serve; can be repeated (default all lanes with a queue)")
-	flags.StringVar(&id, "worker-id", "", "name in the worker's id, instead of host:pid")
+	flags.StringVar(&id, "worker-id", "", "name to use in the worker's id, instead of host:pid")
 	fromEnv(flags, "lane", "worker-id")
 	p.addFlags(flags)
 	return cmd
