@@ -123,7 +123,7 @@ func (r *run) placeSteadily(ctx context.Context, app system.Instance, ran <-chan
 	for i := range placed {
 		<-ticks
 		placed[i] = time.Now()
-		if err := r.placeOrder(ctx, app); err != nil {
+		if _, err := r.placeOrder(ctx, app); err != nil {
 			return nil, err
 		}
 	}
@@ -145,12 +145,25 @@ func (r *run) open(ctx context.Context, s system.System, job func()) (system.Ins
 }
 
 func (r *run) placeOrders(ctx context.Context, app system.Instance) error {
+	return write(ctx, upTo(r.Jobs), func(ctx context.Context) error {
+		_, err := r.placeOrder(ctx, app)
+		return err
+	})
+}
+
+// upTo returns a function that reports true n times.
+func upTo(n int) func() bool {
+	var calls atomic.Int64
+	return func() bool { return calls.Add(1) <= int64(n) }
+}
+
+// write lets all writers place orders for as long as more reports true.
+func write(ctx context.Context, more func() bool, place func(context.Context) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	var begun atomic.Int64
 	for range writers {
 		group.Go(func() (err error) {
-			for err == nil && begun.Add(1) <= int64(r.Jobs) {
-				err = r.placeOrder(ctx, app)
+			for err == nil && more() {
+				err = place(ctx)
 			}
 			return err
 		})
@@ -158,17 +171,17 @@ func (r *run) placeOrders(ctx context.Context, app system.Instance) error {
 	return group.Wait()
 }
 
-func (r *run) placeOrder(ctx context.Context, app system.Instance) error {
+func (r *run) placeOrder(ctx context.Context, app system.Instance) (id int, err error) {
 	if r.OnMySQL {
 		return r.placeOrderInMySQL(ctx, app)
 	}
-	return pgx.BeginFunc(ctx, r.env.Pool, func(tx pgx.Tx) error {
-		var id int
+	err = pgx.BeginFunc(ctx, r.env.Pool, func(tx pgx.Tx) error {
 		if err := tx.QueryRow(ctx, "INSERT INTO orders (note) VALUES ('x') RETURNING id").Scan(&id); err != nil {
 			return err
 		}
 		return app.Add(ctx, tx, r.order(id))
 	})
+	return id, err
 }
 
 func (l Load) order(id int) system.Order {

@@ -11,8 +11,8 @@ import (
 	"github.com/waybill-go/waybill/bench/internal/system"
 )
 
-// Idle counts the requests of a system without jobs. On PostgreSQL it first waits a little longer than it
-// measures, because that server counts the transactions of the start up to 10 s late.
+// Idle counts the requests of a system without jobs. It first waits a little longer than it measures, because
+// PostgreSQL counts the transactions of the start up to 10 s late, and a process may poll less often after a quiet time.
 func (l Load) Idle(ctx context.Context, s system.System) (Sample, error) {
 	return l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
 		app, err := r.open(ctx, s, func() {})
@@ -27,10 +27,7 @@ func (l Load) Idle(ctx context.Context, s system.System) (Sample, error) {
 		defer client.Close()
 		var before, after Sample
 		err = during(ctx, app.Serve, func(ctx context.Context) (err error) {
-			sleep(ctx, l.Length/5)
-			if !l.OnMySQL {
-				sleep(ctx, l.Length)
-			}
+			sleep(ctx, l.Length*6/5)
 			if before, err = r.requests(ctx, client); err != nil {
 				return err
 			}

@@ -1,7 +1,8 @@
-// Package load has the measurements. Each call is one run in a new database.
+// Package load has the measurements. Each call is one run, in a new database unless it has a History.
 //
 // application.go and idle.go measure any system as an application uses it. lane.go, throughput.go
 // and latency.go measure Waybill's relay and worker with each queue. mysql.go has what differs on MySQL.
+// shop.go follows each task of an outbox to its handler, and history.go does that beside the old events of fill.go.
 package load
 
 import (
@@ -31,6 +32,9 @@ type Load struct {
 	Payloads []json.RawMessage // used in rotation; nil for small generated ones
 	NoWindow bool
 	Profile  string // the file for a CPU profile
+
+	shared      *run // has the database to use instead of an empty one
+	countsPages bool
 }
 
 // run has the resources of one measurement.
@@ -39,8 +43,15 @@ type run struct {
 	env      system.Env
 	database string // its URL
 	network  network
-	// worked has the CPU time of each thread of the machine. Ended threads stay, or the sum would fall during a run.
-	worked map[string]time.Duration
+	// threads has each thread of the machine. Ended threads stay, or the sum of their times would fall during a run.
+	threads map[string]thread
+	// metering is the CPU time spent on reading the costs, which would distort a run of a few hundred jobs.
+	metering time.Duration
+}
+
+func (l Load) newRun() *run {
+	env := system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots}
+	return &run{Load: l, env: env, threads: map[string]thread{}}
 }
 
 // measure creates a database, calls f and removes everything.
@@ -48,8 +59,7 @@ func (l Load) measure(ctx context.Context, f func(context.Context, *run) (Sample
 	limit := 2*time.Minute + 3*l.Length + time.Duration(l.Jobs)*20*time.Millisecond
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the run did not end within %s", limit))
 	defer cancel()
-	r := &run{Load: l, env: system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots}}
-	r.worked = map[string]time.Duration{}
+	r := l.newRun()
 	defer func() { err = errors.Join(err, r.env.End()) }()
 	if err := r.connect(ctx); err != nil {
 		return nil, err
@@ -61,6 +71,10 @@ func (l Load) measure(ctx context.Context, f func(context.Context, *run) (Sample
 const poolSize = 16
 
 func (r *run) connect(ctx context.Context) (err error) {
+	if s := r.shared; s != nil {
+		r.database, r.env.Name, r.env.Pool, r.env.DB, r.env.DSN = s.database, s.env.Name, s.env.Pool, s.env.DB, s.env.DSN
+		return nil
+	}
 	if r.OnMySQL {
 		return r.connectMySQL(ctx)
 	}

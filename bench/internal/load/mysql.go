@@ -45,21 +45,31 @@ func (r *run) statusOfMySQL(ctx context.Context, name string) (value float64, er
 	return value, err
 }
 
-func (r *run) placeOrderInMySQL(ctx context.Context, app system.Instance) error {
+// pageBytes returns how much the server has written to its data files, without the copies in the doublewrite buffer.
+func (r *run) pageBytes(ctx context.Context) (float64, error) {
+	pages, err := r.statusOfMySQL(ctx, "Innodb_pages_written")
+	if err != nil {
+		return 0, err
+	}
+	size, err := r.statusOfMySQL(ctx, "Innodb_page_size")
+	return pages * size, err
+}
+
+func (r *run) placeOrderInMySQL(ctx context.Context, app system.Instance) (int, error) {
 	tx, err := r.env.DB.BeginTx(ctx, nil)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer tx.Rollback()
 	result, err := tx.ExecContext(ctx, "INSERT INTO orders (note) VALUES ('x')")
 	if err != nil {
-		return err
+		return 0, err
 	}
 	id, _ := result.LastInsertId() // this driver returns no error
 	if err := app.AddSQL(ctx, tx, r.order(int(id))); err != nil {
-		return err
+		return 0, err
 	}
-	return tx.Commit()
+	return int(id), tx.Commit()
 }
 
 // Tables is how many rows a store has besides the due ones.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/pprof"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -16,22 +17,24 @@ type Sample map[Figure]float64
 // Figure is a measured quantity. Its text is the key in JSON.
 type Figure string
 
-// CPU counts only this process, and MachineCPU all processes. WAL, Statements and RedisCommands count the whole
-// server. The WAL of MySQL is its redo log.
+// CPU counts only this process, CPUWithDatabase also the database server, and MachineCPU all processes. WAL, Pages,
+// Statements and RedisCommands count the whole server. The WAL of MySQL is its redo log.
 const (
-	Rate          Figure = "jobs_per_second"
-	CPU           Figure = "cpu_us_per_job"
-	MachineCPU    Figure = "machine_cpu_us_per_job"
-	PerCPU        Figure = "jobs_per_machine_cpu_second"
-	WAL           Figure = "wal_bytes_per_job"
-	P50           Figure = "p50_ms"
-	P99           Figure = "p99_ms"
-	Transactions  Figure = "transactions_per_second"
-	Statements    Figure = "statements_per_second"
-	RedisCommands Figure = "redis_commands_per_second"
+	Rate            Figure = "jobs_per_second"
+	CPU             Figure = "cpu_us_per_job"
+	CPUWithDatabase Figure = "cpu_with_database_us_per_job"
+	MachineCPU      Figure = "machine_cpu_us_per_job"
+	PerCPU          Figure = "jobs_per_machine_cpu_second"
+	WAL             Figure = "wal_bytes_per_job"
+	Pages           Figure = "page_bytes_per_job"
+	P50             Figure = "p50_ms"
+	P99             Figure = "p99_ms"
+	Transactions    Figure = "transactions_per_second"
+	Statements      Figure = "statements_per_second"
+	RedisCommands   Figure = "redis_commands_per_second"
 )
 
-// sample returns the rate and the costs of f, which returns the time of all jobs.
+// sample returns the rate and the costs of f, which returns the time of all jobs. It may set their number in r.Jobs.
 func (r *run) sample(ctx context.Context, f func() (time.Duration, error)) (Sample, error) {
 	if r.Profile != "" {
 		file, err := os.Create(r.Profile)
@@ -60,10 +63,8 @@ func (r *run) sample(ctx context.Context, f func() (time.Duration, error)) (Samp
 
 // costs returns the totals so far.
 func (r *run) costs(ctx context.Context) (Sample, error) {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		return nil, err
-	}
+	used := ownCPU()
+	defer func() { r.metering += ownCPU() - used }()
 	var wal float64
 	var err error
 	if r.OnMySQL {
@@ -71,28 +72,56 @@ func (r *run) costs(ctx context.Context) (Sample, error) {
 	} else {
 		err = r.env.Pool.QueryRow(ctx, "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8").Scan(&wal)
 	}
-	costs := Sample{WAL: wal, CPU: float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1000}
-	if busy, known := r.machineBusy(); known {
-		costs[MachineCPU] = float64(busy.Microseconds())
+	costs := Sample{WAL: wal, CPU: float64((used - r.metering).Microseconds())}
+	if r.countsPages && err == nil {
+		costs[Pages], err = r.pageBytes(ctx)
+	}
+	machine, database := r.busy()
+	if machine > 0 {
+		costs[MachineCPU] = float64(machine.Microseconds())
+	}
+	if database > 0 {
+		costs[CPUWithDatabase] = costs[CPU] + float64(database.Microseconds())
 	}
 	return costs, err
 }
 
-// machineBusy returns how long the threads of all processes have worked. Only Linux reports that.
-// Its totals in /proc/stat are samples at the ticks of a clock, which misjudge a load that follows a clock too.
-func (r *run) machineBusy() (busy time.Duration, known bool) {
-	threads, _ := filepath.Glob("/proc/[0-9]*/task/*/schedstat") // the pattern is valid
-	for _, path := range threads {
-		var worked time.Duration
-		if stat, err := os.ReadFile(path); err == nil { // otherwise the thread has just ended
-			_, _ = fmt.Sscan(string(stat), &worked)
-			r.worked[path] = worked
+func ownCPU() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only with wrong arguments
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+type thread struct {
+	worked     time.Duration
+	ofDatabase bool
+}
+
+// busy returns how long the threads of all processes have worked, and those of the database server. Only Linux reports
+// that. Its totals in /proc/stat are samples at the ticks of a clock, which misjudge a load that follows a clock too.
+func (r *run) busy() (machine, database time.Duration) {
+	servers := []string{"postgres\n"}
+	if r.OnMySQL {
+		servers = []string{"mysqld\n", "mariadbd\n"}
+	}
+	processes, _ := filepath.Glob("/proc/[0-9]*") // the patterns are valid
+	for _, process := range processes {
+		program, _ := os.ReadFile(process + "/comm")
+		paths, _ := filepath.Glob(process + "/task/*/schedstat")
+		for _, path := range paths {
+			if stat, err := os.ReadFile(path); err == nil { // otherwise the thread has just ended
+				t := thread{ofDatabase: slices.Contains(servers, string(program))}
+				_, _ = fmt.Sscan(string(stat), &t.worked)
+				r.threads[path] = t
+			}
 		}
 	}
-	for _, worked := range r.worked {
-		busy += worked
+	for _, t := range r.threads {
+		if machine += t.worked; t.ofDatabase {
+			database += t.worked
+		}
 	}
-	return busy, busy > 0
+	return machine, database
 }
 
 // growth returns the differences of totals, divided by per.

@@ -3,6 +3,7 @@ package suite
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/bench/internal/load"
@@ -14,8 +15,9 @@ type benchCase struct {
 	name, title string
 	rows        []row
 	goals       []goal
-	once        bool // it counts requests, which a busy machine does not change
-	off         bool // its duration is 0
+	once        bool         // it counts requests, which a busy machine does not change
+	off         bool         // its duration or size is 0
+	end         func() error // removes what its runs share; may be nil
 }
 
 const (
@@ -36,7 +38,7 @@ func (c *config) cases(forwarders []system.System) []benchCase {
 		all = append(all, c.ideal(slots))
 	}
 	queues := []load.Queue{load.Asynq, load.River, load.RiverApart, load.RabbitMQ, load.RabbitMQClassic, load.Local, load.SQLite}
-	all = append(all, c.mysqlCases()...)
+	all = slices.Concat(all, c.outboxCases(false), c.mysqlCases(), c.outboxCases(true))
 	return append(all, c.backends(queues), c.fireToRun("backends-latency", queues...))
 }
 

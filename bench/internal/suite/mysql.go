@@ -26,7 +26,7 @@ func (c *config) mysqlCases() []benchCase {
 		name: "mysql-idle", title: "statements without work", once: true, off: c.idle == 0,
 		rows: c.systems(load.Load.Idle, idle, local, outbox, system.SlowWatch),
 		goals: []goal{
-			{System: local.Name, Figure: load.Statements, AtMost: 25}, {System: outbox.Name, Figure: load.Statements, AtMost: 25},
+			{System: local.Name, Figure: load.Statements, AtMost: 8}, {System: outbox.Name, Figure: load.Statements, AtMost: 8},
 		},
 	}}
 }

@@ -17,8 +17,8 @@ type column struct {
 
 var columns = []column{
 	{load.Rate, "jobs/s", 0}, {load.PerCPU, "jobs/CPU s", 0},
-	{load.CPU, "Go CPU µs/job", 0}, {load.MachineCPU, "all CPU µs/job", 0},
-	{load.WAL, "WAL B/job", 0}, {load.P50, "p50 ms", 1}, {load.P99, "p99 ms", 1},
+	{load.CPU, "Go CPU µs/job", 0}, {load.CPUWithDatabase, "Go+DB CPU µs/job", 0}, {load.MachineCPU, "all CPU µs/job", 0},
+	{load.WAL, "WAL B/job", 0}, {load.Pages, "page B/job", 0}, {load.P50, "p50 ms", 1}, {load.P99, "p99 ms", 1},
 	{load.Transactions, "transactions/s", 1}, {load.RedisCommands, "Redis commands/s", 1},
 	{load.Statements, "statements/s", 1},
 }
@@ -44,7 +44,11 @@ func (r caseResult) print(out io.Writer) {
 	for _, s := range r.Systems {
 		fmt.Fprintf(out, "  %-28s", s.Name)
 		for _, c := range shown {
-			fmt.Fprintf(out, "%17.*f", c.decimals, s.Median[c.figure])
+			if value, measured := s.Median[c.figure]; measured {
+				fmt.Fprintf(out, "%17.*f", c.decimals, value)
+			} else {
+				fmt.Fprintf(out, "%17s", "-")
+			}
 		}
 		fmt.Fprintf(out, "   %.*f\n", shown[0].decimals, s.sorted(shown[0].figure))
 	}

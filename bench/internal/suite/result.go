@@ -59,8 +59,11 @@ func summarize(b benchCase, samples [][]load.Sample) caseResult {
 		}
 		result.Systems, medians[s.Name] = append(result.Systems, s), s.Median
 	}
-	missing := func(name string) bool { return medians[name] == nil } // because of -only
 	for _, g := range b.goals {
+		missing := func(name string) bool { // because of -only, or because the servers don't report the figure
+			value, measured := medians[name][g.Figure]
+			return !measured || (value == 0 && name != g.System)
+		}
 		if !missing(g.System) && !slices.ContainsFunc(g.Peers, missing) {
 			result.Comparisons = append(result.Comparisons, g.compare(medians))
 		}

@@ -11,9 +11,10 @@ import (
 
 // row is one system of a case.
 type row struct {
-	name string
-	jobs int // per run; 0 if a run lasts for a time
-	run  func(ctx context.Context, jobs int) (load.Sample, error)
+	name  string
+	jobs  int  // per run; 0 if a run lasts for a time
+	fixed bool // a short run is not repeated with more jobs
+	run   func(ctx context.Context, jobs int) (load.Sample, error)
 }
 
 // own begins the names of Waybill's rows.
@@ -57,7 +58,7 @@ func newRow[T any](c *config, name string, measure method[T], l load.Load, subje
 	if l.Length > 0 {
 		l.Jobs = 0
 	}
-	return row{name, l.Jobs, func(ctx context.Context, jobs int) (load.Sample, error) {
+	return row{name, l.Jobs, l.Length > 0, func(ctx context.Context, jobs int) (load.Sample, error) {
 		l.Jobs = jobs
 		return measure(l, ctx, subject)
 	}}

@@ -17,8 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Only Run closes the Redis client of an Outbox, and the case fire does not call it.
-	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("github.com/redis/go-redis/v9/maintnotifications.(*CircuitBreakerManager).cleanupLoop"))
+	goleak.VerifyTestMain(m)
 }
 
 func TestShortRuns(t *testing.T) {
@@ -27,8 +26,11 @@ func TestShortRuns(t *testing.T) {
 		args, cases string
 		comparisons int
 	}{
-		{"-slots 4 -no-window", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
+		{"-slots 4 -no-window -phase 0 -history 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
 			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 32},
+		{"-cases table,mysql-table -phase 200ms", "table-asynq-full table-asynq-steady table-rabbitmq-full table-rabbitmq-steady " +
+			"mysql-table-asynq-full mysql-table-asynq-steady mysql-table-rabbitmq-full mysql-table-rabbitmq-steady", 6},
+		{"-cases history,mysql-history -history 2500", "history mysql-history", 6},
 		{"-backends", "backends-rate backends-latency", 1},
 		{"-cases local-10,latency -only river,waybill-asynq -payloads " + file(t, "{}\r\n\n[1]"), "local-10 latency", 0},
 	} {
@@ -43,7 +45,12 @@ func TestShortRuns(t *testing.T) {
 			var names []string
 			var comparisons int
 			for _, c := range got.Cases {
-				names, comparisons = append(names, c.Name), comparisons+len(c.Comparisons)
+				names = append(names, c.Name)
+				for _, comparison := range c.Comparisons {
+					if !dependsOnServers(comparison.Figure) {
+						comparisons++
+					}
+				}
 				for _, s := range c.Systems {
 					if s.Median[load.Rate]+s.Median[load.P50]+s.Median[load.RedisCommands]+s.Median[load.Statements] <= 0 {
 						t.Errorf("case %s, %s measured %v", c.Name, s.Name, s.Median)
@@ -57,12 +64,27 @@ func TestShortRuns(t *testing.T) {
 	}
 }
 
+// dependsOnServers reports whether a figure needs a server on this machine, or one with a file for each table.
+func dependsOnServers(figure load.Figure) bool {
+	return figure == load.CPUWithDatabase || figure == load.Pages
+}
+
+func TestTooSmallHistory(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	code := Run(t.Context(), strings.Fields("-cases history -only waybill-history-pruned -history 20 -n 30"), &out, &out)
+	if want := "found only 20 of 30 old events"; code != 1 || !strings.Contains(out.String(), want) {
+		t.Errorf("exit code %d, want 1 and %q:\n%s", code, want, &out)
+	}
+}
+
 func TestWrongFlags(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
 		"-cases fir":                    `no case "fir"`,
 		"-cases fire -only asynq":       "use some of plain-sql,river,waybill-local,waybill-outbox",
 		"-slots 0":                      "use numbers",
+		"-history -1":                   "must not be negative",
 		"-runs 0":                       "at least 1",
 		"-payloads " + file(t, "{}\n{"): "line 2",
 		"-payloads " + file(t, "\n"):    "is empty",

@@ -70,7 +70,10 @@ func (c *config) run(ctx context.Context, tables, data io.Writer) (err error) {
 }
 
 // measure alternates between the systems, so that a busy machine affects all of them equally.
-func (c *config) measure(ctx context.Context, b benchCase) (caseResult, error) {
+func (c *config) measure(ctx context.Context, b benchCase) (_ caseResult, err error) {
+	if b.end != nil {
+		defer func() { err = errors.Join(err, b.end()) }()
+	}
 	began, runs := time.Now(), c.runs
 	if b.once {
 		runs = 1
@@ -99,7 +102,7 @@ func (c *config) measureRow(ctx context.Context, r *row) (load.Sample, error) {
 		runtime.GC() // of the previous run
 		sample, err := r.run(ctx, r.jobs)
 		enough := int(sample[load.Rate] * shortestRun.Seconds())
-		if err != nil || c.base.Jobs > 0 || r.jobs >= enough {
+		if err != nil || c.base.Jobs > 0 || r.fixed || r.jobs >= enough {
 			return sample, err
 		}
 		r.jobs = enough * 13 / 10 // so that the following runs may be faster

@@ -4,12 +4,14 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 
 	"github.com/hibiken/asynq"
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Asynq is plain Asynq. Its enqueue is not part of the transaction.
@@ -39,7 +41,7 @@ var AsynqOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context,
 	if err != nil {
 		return Instance{}, err
 	}
-	outbox, err := waybillasynq.NewOutbox(st, app.redis, app.config, waybillasynq.OutboxOptions{Logger: log})
+	outbox, err := app.newOutbox(st)
 	if err != nil {
 		return Instance{}, err
 	}
@@ -53,8 +55,55 @@ var AsynqOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context,
 			return err
 		},
 		Serve: Together(outbox.Run, app.server(outbox.Handler(app))),
+		Store: st,
 	}, nil
 }}
+
+// Composer returns the events that AsynqOutbox would write. Only one goroutine may use it.
+type Composer struct {
+	app    *asynqApp
+	outbox *waybillasynq.Outbox
+	store  *interceptingStore
+}
+
+// interceptingStore keeps the last event instead of writing it.
+type interceptingStore struct {
+	store.Store
+	event any
+}
+
+func (s *interceptingStore) FireAll(_ context.Context, events ...any) ([]int64, error) {
+	s.event = events[0]
+	return []int64{1}, nil
+}
+
+// NewComposer returns a Composer for the queue of AsynqOutbox.
+func (e *Env) NewComposer(ctx context.Context) (*Composer, error) {
+	app, err := newAsynqApp(e)
+	if err != nil {
+		return nil, err
+	}
+	st, err := e.OpenStore(ctx, waybill.NewRegistry())
+	if err != nil {
+		return nil, err
+	}
+	c := &Composer{app: app, store: &interceptingStore{Store: st}}
+	c.outbox, err = app.newOutbox(c.store)
+	return c, err
+}
+
+// Compose really enqueues the task, because Outbox.Event need not give a task the same kind of id.
+func (c *Composer) Compose(ctx context.Context, o Order) (event waybill.Event, dedupeKey string, err error) {
+	if _, err := c.outbox.EnqueueNow(ctx, c.app.task(o)); err != nil {
+		return event, "", err
+	}
+	envelope, _ := c.store.event.(waybill.Envelope)
+	event, ok := envelope.Event.(waybill.Event)
+	if !ok {
+		return event, "", fmt.Errorf("the Outbox has fired a %T instead of an Envelope with an Event", c.store.event)
+	}
+	return event, envelope.DedupeKey, nil
+}
 
 type asynqApp struct {
 	env    *Env
@@ -68,15 +117,25 @@ func newAsynqApp(e *Env) (*asynqApp, error) {
 		return nil, errors.New("the URL of Redis is not valid")
 	}
 	e.DeleteAtEnd(e.Redis, e.Name)
-	return &asynqApp{e, redis, asynq.Config{Concurrency: e.Slots, Queues: map[string]int{e.Name: 1}, LogLevel: asynq.FatalLevel}}, nil
+	return &asynqApp{e, redis, asynq.Config{
+		Concurrency: e.Slots, Queues: map[string]int{e.Name: 1}, LogLevel: asynq.FatalLevel, TaskCheckInterval: e.TaskCheck,
+	}}, nil
+}
+
+func (a *asynqApp) newOutbox(st store.Store) (*waybillasynq.Outbox, error) {
+	outbox, err := waybillasynq.NewOutbox(st, a.redis, a.config, waybillasynq.OutboxOptions{Logger: log})
+	if err == nil {
+		a.env.OnEnd(func(context.Context) error { return outbox.Close() })
+	}
+	return outbox, err
 }
 
 func (a *asynqApp) task(o Order) *asynq.Task {
 	return asynq.NewTask(o.Kind(), o.JSON(), asynq.Queue(a.env.Name))
 }
 
-func (a *asynqApp) ProcessTask(context.Context, *asynq.Task) error {
-	a.env.Job()
+func (a *asynqApp) ProcessTask(_ context.Context, task *asynq.Task) error {
+	a.env.handle(task.Payload())
 	return nil
 }
 

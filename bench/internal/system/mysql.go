@@ -30,17 +30,26 @@ var PlainOutbox = System{Name: "plain-outbox", Open: func(ctx context.Context, e
 	}, err
 }}
 
-// poll uses READ COMMITTED, because on MariaDB it is three times as fast as with REPEATABLE READ.
+// readCommitted returns a connection for a poller, which on MariaDB is three times as fast as with REPEATABLE READ.
+func (e *Env) readCommitted(ctx context.Context) (*sql.Conn, error) {
+	conn, err := e.DB.Conn(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
 func (e *Env) poll(stop context.Context) error {
 	ctx := context.WithoutCancel(stop)
-	conn, err := e.DB.Conn(ctx)
+	conn, err := e.readCommitted(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if _, err := conn.ExecContext(ctx, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED"); err != nil {
-		return err
-	}
 	for stop.Err() == nil {
 		if err := e.runNext(ctx, conn); errors.Is(err, sql.ErrNoRows) {
 			time.Sleep(50 * time.Millisecond)

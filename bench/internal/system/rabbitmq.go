@@ -2,6 +2,7 @@ package system
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"slices"
 	"sync"
@@ -26,6 +27,9 @@ var RabbitOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context
 	return Instance{
 		Add: func(ctx context.Context, tx pgx.Tx, o Order) error {
 			return outbox.Publish(ctx, tx, "", e.Name, false, false, publishing(o))
+		},
+		AddSQL: func(ctx context.Context, tx *sql.Tx, o Order) error {
+			return outbox.Publish(ctx, waybill.FromSQL(tx), "", e.Name, false, false, publishing(o))
 		},
 		Serve: outbox.Run,
 	}, err
@@ -93,13 +97,20 @@ func (e *Env) Subscribe() error {
 	if _, err := channel.QueueDeclare(e.Name, true, false, false, false, amqp.Table{amqp.QueueTypeArg: amqp.QueueTypeQuorum}); err != nil {
 		return err
 	}
-	messages, err := channel.Consume(e.Name, "", true, false, false, false, nil)
+	if e.Acks {
+		if err := channel.Qos(200, 0, false); err != nil {
+			return err
+		}
+	}
+	messages, err := channel.Consume(e.Name, "", !e.Acks, false, false, false, nil)
 	if err != nil {
 		return err
 	}
 	go func() {
-		for range messages {
-			e.Job()
+		for message := range messages {
+			if e.handle(message.Body); e.Acks {
+				_ = message.Ack(false) // it fails only after the connection has closed
+			}
 		}
 	}()
 	return nil

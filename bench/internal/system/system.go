@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/store"
 )
 
 // System is one way to run a job after a business transaction.
@@ -27,6 +28,7 @@ type Instance struct {
 	Add    func(context.Context, pgx.Tx, Order) error
 	AddSQL func(context.Context, *sql.Tx, Order) error // on MySQL
 	Serve  func(context.Context) error                 // runs jobs until the context ends
+	Store  store.Store                                 // only of AsynqOutbox
 }
 
 // Env has the resources of one run.
@@ -41,7 +43,18 @@ type Env struct {
 	NotifyEach  bool   // the rate is low, so a producer may notify for each job
 	Job         func() // the body of every handler
 
+	Receive   func(payload []byte) // if set, the handlers of Asynq and RabbitMQ call it before Job
+	Acks      bool                 // the consumer of RabbitMQ acknowledges each message after Job
+	TaskCheck time.Duration        // the TaskCheckInterval of Asynq's server
+
 	notifyInterval time.Duration
+}
+
+func (e *Env) handle(payload []byte) {
+	if e.Receive != nil {
+		e.Receive(payload)
+	}
+	e.Job()
 }
 
 // DeleteAtEnd deletes a queue of Redis or RabbitMQ after the run.
