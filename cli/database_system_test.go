@@ -53,7 +53,7 @@ func TestCommandsThatOnlyReadNeedNoWrites(t *testing.T) {
 
 	// A standby cannot show whether the primary accepts writes, so nothing advises to promote it.
 	server.Exec(`UPDATE waybill.delivery SET available_at = now() - interval '10 minutes', due_at = now() - interval '10 minutes'`)
-	poll.Until(t, "the standby has the old delivery", func() bool { return strings.Contains(b.run("status").out, "is a standby") })
+	poll.Until(t, "the standby has the old delivery", func() bool { return strings.Contains(b.run("status").out, "connected to a standby") })
 	if status := b.run("status", "--json").out; !strings.Contains(status, "no_relay") || strings.Contains(status, "promote") {
 		t.Errorf("on the standby:\n%s", status)
 	}

@@ -32,7 +32,7 @@ Typically you run this with --receiver once its destination is working again. Ad
 retry the deliveries that are still waiting out their backoff. To test the destination first, use
 --wait, which sends only the oldest waiting or failed delivery and prints the response.
 
-An ID is a delivery's number or an Asynq task's id. If a number means something else, write
+An ID is a delivery's number or an Asynq task's id. To say what a number refers to, write
 "event 4711" or "task 4711". A task that was deleted in Asynq can only be retried by its id.
 
 A delivery that is scheduled for later keeps its due time, even if it was cancelled. To run it

@@ -13,7 +13,7 @@ import (
 
 const day = 24 * time.Hour
 
-// withDailyRate runs a test for the rate limit of a receiver, and for that of a key.
+// withDailyRate runs a test for the rate of a receiver, and for that of a key.
 func withDailyRate(t *testing.T, burst int, test func(b *testBundle, scope flow.Scope)) {
 	t.Parallel()
 	rate := waybill.Limit{Rate: 1, Per: day, Burst: burst}
