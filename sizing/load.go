@@ -27,9 +27,9 @@ import (
 // Errors of Size, Predict and Simulate.
 var (
 	ErrInvalid    = errors.New("the value is out of range")
-	ErrNoDrain    = errors.New("workers settle nothing, so a backlog never ends")
-	ErrArrivals   = errors.New("rows arrive about as fast as workers settle them, so a backlog may never end: add slots")
-	ErrFewSamples = errors.New("the drain was measured on fewer than 30 settled rows")
+	ErrNoDrain    = errors.New("the workers don't finish any deliveries, so a backlog never clears")
+	ErrArrivals   = errors.New("the workers can't keep up with the arrivals, so a backlog never clears: add slots")
+	ErrFewSamples = errors.New("the throughput was measured on fewer than 30 runs")
 	ErrTooLong    = errors.New("the time is longer than 100 years")
 )
 

@@ -204,8 +204,9 @@ func erlangC(workers int, load float64) float64 {
 	if load <= 0 {
 		return 0
 	}
+	// Only the steps near the load matter: earlier ones change the result by less than e⁻⁵⁰, and after them it is 0.
 	inverse := 1.0 // of Erlang B, which keeps the precision
-	for k := 1.0; k <= w; k++ {
+	for k := max(1, math.Floor(load-10*math.Sqrt(load))); k <= w && inverse < 1e30; k++ {
 		inverse = 1 + inverse*k/load
 	}
 	b := 1 / inverse
