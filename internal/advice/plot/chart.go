@@ -1,5 +1,5 @@
-// Package plot draws charts as SVG. A chart has several panels with the same x axis. The
-// same chart always gives the same bytes.
+// Package plot draws charts as SVG. A chart has one or more panels with the same x axis, and a sheet combines several
+// charts into one document. The same input always gives the same bytes.
 package plot
 
 import (
@@ -15,6 +15,11 @@ const (
 	Blue  = "#0b62a4"
 	Red   = "#b3123c"
 	Green = "#1d7a46"
+	Amber = "#8a5300"
+
+	quiet = "#4a4a4a"
+	grid  = "#e0e0e0"
+	paper = "#ffffff"
 )
 
 // Chart has one or more panels, and vertical marks across all of them.
@@ -30,18 +35,29 @@ type Chart struct {
 	Marks    []Mark
 }
 
-// Panel has lines with the same y axis.
+// Panel has lines and areas with the same y axis. Both are cut off at its edges.
 type Panel struct {
 	Label string // with the unit
 	Max   float64
 	Lines []Line
+	Areas []Area
 }
 
-// Line is a curve. It is cut off above the Max of its panel. NaN makes a gap.
+// Line is a curve. A Y of NaN makes a gap.
 type Line struct {
 	Name   string
 	Color  string
 	Points []Point
+	Dashed bool
+	Dots   []Point // that stand out
+}
+
+// Area shades the space between two curves, for example to show uncertainty.
+type Area struct {
+	Name         string
+	Color        string
+	Opacity      float64
+	Lower, Upper []Point
 }
 
 // Point is a point in the units of the axes.
@@ -56,20 +72,20 @@ type Mark struct {
 
 // SVG returns the chart as a document.
 func (c Chart) SVG() string {
+	if c.Width == 0 {
+		c.Width = 900 - 2*margin
+		return Sheet{Title: c.Title, Subtitle: c.Subtitle}.document(900, func(on *svg, y float64) float64 {
+			return c.draw(on, margin, y)
+		})
+	}
 	out := &svg{}
-	c.draw(out)
-	return out.document(c.Title, c.Subtitle, c.width(), c.height())
+	return out.document(c.Title, c.Subtitle, c.Width, c.draw(out, 0, 0))
 }
 
 // The layout is in pixels.
 const (
-	wide        = 900.0
-	left        = 76.0
-	titleHeight = 74.0
-	markRow     = 22.0
-	panelHead   = 58.0 // a panel's label and legend
-	panelHeight = 200.0
-	foot        = 56.0 // the x axis
+	row         = 20.0 // of text
+	panelHeight = 190.0
 
 	small = 12.0
 	plain = 13.0
@@ -90,130 +106,160 @@ const (
 	end
 )
 
-func (c Chart) width() float64 { return cmp.Or(c.Width, wide) }
+// frame is the place of a panel in the document. It converts the units of the axes to pixels.
+type frame struct{ left, right, top, xMax, yMax float64 }
 
-// right returns the end of the x axis.
-func (c Chart) right() float64 { return c.width() - 40 }
+func (f frame) bottom() float64 { return f.top + panelHeight }
 
-// top returns the upper end of the marks' labels.
-func (c Chart) top() float64 {
-	if c.Width > 0 {
-		return 0
+func (f frame) at(p Point) Point {
+	const far = 1000 // panels away; browsers draw lines to more distant points wrongly
+	return Point{f.left + (f.right-f.left)*min(p.X/f.xMax, far), f.bottom() - panelHeight*min(p.Y/f.yMax, far)}
+}
+
+func (f frame) all(points []Point) (pixels []Point) {
+	for _, point := range points {
+		pixels = append(pixels, f.at(point))
 	}
-	return titleHeight
+	return pixels
 }
 
-func (c Chart) height() float64 {
-	return c.top() + markRow*float64(len(c.Marks)) + (panelHead+panelHeight)*float64(len(c.Panels)) + foot
-}
-
-// x returns the position of a value on the x axis.
-func (c Chart) x(value float64) float64 { return left + (c.right()-left)*value/c.XMax }
-
-// panelTop returns the upper end of a panel.
-func (c Chart) panelTop(i int) float64 {
-	return c.top() + markRow*float64(len(c.Marks)) + panelHead + float64(i)*(panelHead+panelHeight)
-}
-
-func (c Chart) draw(on *svg) {
-	on.rect(0, 0, c.width(), c.height(), "#ffffff")
-	if c.top() > 0 {
-		on.text(left, 32, c.Title, style{size: 18, color: Black, bold: true})
-		on.text(left, 54, c.Subtitle, style{size: plain, color: "#4a4a4a"})
+// draw draws the chart with its upper left corner at x and y, and returns its lower end.
+func (c Chart) draw(on *svg, x, y float64) float64 {
+	f := frame{right: x + c.Width - 20, xMax: c.XMax}
+	for _, panel := range c.Panels {
+		f.left = max(f.left, x+max(textWidth(Number(panel.Max), small), 24)+12)
 	}
 	for i, panel := range c.Panels {
-		c.frame(on, panel, c.panelTop(i))
-	}
-	c.axis(on)
-	c.marks(on)
-	// Draw labels after the marks, so that no line crosses them.
-	for i, panel := range c.Panels {
-		panel.head(on, c.panelTop(i))
-		panel.lines(on, c, c.panelTop(i))
-	}
-}
-
-// frame draws the background, the grid and the y axis of a panel.
-func (c Chart) frame(on *svg, panel Panel, y float64) {
-	for _, tick := range ticks(panel.Max, 5) {
-		at := y + panelHeight*(1-tick/panel.Max)
-		on.line([]Point{{left, at}, {c.right(), at}}, "#e0e0e0", 1)
-		on.text(left-8, at+4, Number(tick), style{size: small, color: "#4a4a4a", anchor: end})
-	}
-	on.line([]Point{{left, y}, {left, y + panelHeight}, {c.right(), y + panelHeight}}, Grey, 1)
-}
-
-// axis draws the x axis below the last panel.
-func (c Chart) axis(on *svg) {
-	y := c.panelTop(len(c.Panels)-1) + panelHeight
-	for _, tick := range ticks(c.XMax, c.width()/90) {
-		at := c.x(tick)
-		on.line([]Point{{at, y}, {at, y + 5}}, Grey, 1)
-		on.text(at, y+19, Number(tick), style{size: small, color: "#4a4a4a", anchor: middle})
-	}
-	on.text((left+c.right())/2, y+42, c.XLabel, style{size: plain, color: Black, anchor: middle})
-}
-
-// marks draws the marks. Each label has its own row, so that labels never overlap.
-func (c Chart) marks(on *svg) {
-	bottom := c.panelTop(len(c.Panels)-1) + panelHeight
-	for i, mark := range c.Marks {
-		at, row := c.x(mark.X), c.top()+markRow*float64(i)
-		on.line([]Point{{at, row}, {at, bottom}}, mark.Color, 1.5)
-	}
-	for i, mark := range c.Marks {
-		at, row := c.x(mark.X), c.top()+markRow*float64(i)
-		wide := textWidth(mark.Label, plain) * 1.1 // bold
-		from, s := at+6, style{size: plain, color: mark.Color, bold: true}
-		x := from
-		switch {
-		case from+wide <= c.width()-10:
-		case at-6-wide >= 10:
-			from, x, s.anchor = at-6-wide, at-6, end
-		default:
-			from, x = 10, 10
+		on.text(x, y+plain, panel.Label, style{size: small, color: quiet})
+		f.top, f.yMax = y+row+12, panel.Max
+		if i == 0 {
+			f.top += 10 // for the labels of the marks
 		}
-		on.rect(from-2, row, wide+4, markRow-3, "#ffffff")
-		on.text(x, row+14, mark.Label, s)
+		panel.draw(on, f)
+		for _, mark := range c.Marks {
+			at := f.at(Point{X: mark.X}).X
+			on.line([]Point{{at, f.top - 8}, {at, f.bottom()}}, mark.Color, 1.25, false)
+		}
+		if i == 0 {
+			c.labelMarks(on, f, x)
+		}
+		y = f.bottom()
+		if i == len(c.Panels)-1 {
+			y = c.axis(on, f)
+		}
+		y = panel.legend(on, x, y+row, x+c.Width)
+		if i < len(c.Panels)-1 {
+			y += row
+		}
+	}
+	return y
+}
+
+// axis draws the x axis below a panel, and returns its lower end.
+func (c Chart) axis(on *svg, f frame) float64 {
+	y := f.bottom()
+	for _, tick := range ticks(c.XMax, max(5, c.Width/80)) {
+		at := f.at(Point{X: tick}).X
+		on.line([]Point{{at, y}, {at, y + 4}}, Grey, 1, false)
+		on.text(at, y+18, Number(tick), style{size: small, color: quiet, anchor: middle})
+	}
+	on.text((f.left+f.right)/2, y+36, c.XLabel, style{size: small, color: quiet, anchor: middle})
+	return y + 38
+}
+
+// labelMarks writes each label above its mark. Labels that would overlap move aside, or else down into the panel.
+func (c Chart) labelMarks(on *svg, f frame, x float64) {
+	marks := slices.SortedStableFunc(slices.Values(c.Marks), func(a, b Mark) int { return cmp.Compare(a.X, b.X) })
+	free := slices.Repeat([]float64{x}, len(marks)) // where the last label of each row ends
+	width := func(mark Mark) float64 { return 1.2*textWidth(mark.Label, small) + 8 }
+	for i, mark := range marks {
+		at, wide := f.at(Point{X: mark.X}).X, width(mark)
+		from := at - wide/2
+		if i+1 < len(marks) { // leave room for the next label
+			next := marks[i+1]
+			from = max(at-wide, min(from, min(f.at(Point{X: next.X}).X, x+c.Width-width(next))-wide))
+		}
+		last := x + c.Width - wide
+		from = max(x, min(from, last))
+		level := max(0, slices.IndexFunc(free, func(end float64) bool { return end <= max(x, min(at, last))+0.5 }))
+		from = max(from, free[level])
+		free[level] = from + wide
+		y := f.top - 12 + row*float64(level)
+		if level > 0 {
+			on.rect(from, y-13, wide, 18, paper)
+		}
+		on.text(from+wide/2, y, mark.Label, style{size: small, color: mark.Color, bold: true, anchor: middle})
 	}
 }
 
-// head draws the label and the legend of a panel.
-func (p Panel) head(on *svg, y float64) {
-	on.rect(left-2, y-panelHead+14, textWidth(p.Label, plain)+4, 18, "#ffffff")
-	on.text(left, y-panelHead+27, p.Label, style{size: plain, color: Black, bold: true})
-	x := left
-	for _, line := range p.Lines {
-		wide := 30 + textWidth(line.Name, small)
-		on.rect(x-2, y-23, wide+6, 17, "#ffffff")
-		on.line([]Point{{x, y - 14}, {x + 24, y - 14}}, line.Color, 2.5)
-		on.text(x+30, y-10, line.Name, style{size: small, color: Black})
-		x += wide + 18
+// draw draws the grid, the y axis and the data.
+func (p Panel) draw(on *svg, f frame) {
+	for _, tick := range ticks(p.Max, 5) {
+		at, color := f.at(Point{Y: tick}).Y, grid
+		if tick == 0 {
+			color = Grey
+		}
+		on.line([]Point{{f.left, at}, {f.right, at}}, color, 1, false)
+		on.text(f.left-8, at+4, Number(tick), style{size: small, color: quiet, anchor: end})
 	}
-}
-
-// lines draws the curves. Anything above the panel is cut off.
-func (p Panel) lines(on *svg, c Chart, y float64) {
-	on.begin(left, y-2, c.right()-left, panelHeight+4)
+	on.begin(f.left, f.top-2, f.right-f.left, panelHeight+4)
+	for _, area := range p.Areas {
+		upper := f.all(area.Upper)
+		slices.Reverse(upper)
+		on.polygon(append(f.all(area.Lower), upper...), area.Color, area.Opacity)
+	}
 	for _, line := range p.Lines {
 		var piece []Point
 		for _, point := range slices.Concat(line.Points, []Point{{Y: math.NaN()}}) {
 			if !math.IsNaN(point.Y) {
-				piece = append(piece, Point{c.x(point.X), y + panelHeight*(1-point.Y/p.Max)})
+				piece = append(piece, point)
 				continue
 			}
 			if len(piece) > 1 {
-				on.line(piece, line.Color, 2.5)
+				on.line(f.all(piece), line.Color, 2.25, line.Dashed)
 			}
 			piece = nil
 		}
 	}
 	on.end()
+	for _, line := range p.Lines {
+		for _, dot := range line.Dots {
+			if dot.Y <= p.Max { // false for NaN
+				on.dot(f.at(dot), line.Color)
+			}
+		}
+	}
+}
+
+// legend names the lines and areas in as many rows as they need, and returns its lower end.
+func (p Panel) legend(on *svg, left, y, right float64) float64 {
+	x := left
+	entry := func(name string, key func()) {
+		wide := 26 + textWidth(name, small)
+		if x > left && x+wide > right {
+			x, y = left, y+row
+		}
+		key()
+		on.text(x+26, y, name, style{size: small, color: Black})
+		x += wide + 14
+	}
+	for _, line := range p.Lines {
+		entry(line.Name, func() { on.line([]Point{{x, y - 4}, {x + 20, y - 4}}, line.Color, 2.25, line.Dashed) })
+	}
+	for _, area := range p.Areas {
+		entry(area.Name, func() {
+			on.polygon([]Point{{x, y - 10}, {x + 20, y - 10}, {x + 20, y + 2}, {x, y + 2}}, area.Color, area.Opacity)
+		})
+	}
+	return y + 6
 }
 
 // ticks returns about the wanted number of round numbers from 0 to most.
 func ticks(most, wanted float64) []float64 {
 	step := round(most / wanted)
+	if step == 2.5 { // an axis may count whole things
+		step = 2
+	}
 	var all []float64
 	for i := 0; float64(i)*step <= most*(1+1e-9); i++ {
 		all = append(all, float64(i)*step)
@@ -221,11 +267,11 @@ func ticks(most, wanted float64) []float64 {
 	return all
 }
 
-// Limit returns a round number at or a little above most. It ends an axis with about the
+// Limit returns a round number at or a little above most, and never 0. It ends an axis with about the
 // wanted number of steps.
 func Limit(most float64, wanted int) float64 {
 	step := round(most / float64(wanted))
-	return step * math.Ceil(most/step*(1-1e-9))
+	return step * max(1, math.Ceil(most/step*(1-1e-9)))
 }
 
 // round rounds up to 1, 2, 2.5 or 5 times a power of ten.

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"math"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -56,8 +58,8 @@ func TestSVG(t *testing.T) {
 			t.Errorf("the chart has no text %q", want)
 		}
 	}
-	// The grids, frames, ticks, marks, legends and curves.
-	if want := 6 + 3 + 2 + 11 + 3 + 3 + 4; lines != want {
+	// The grids, ticks, marks, legends and curves.
+	if want := 6 + 3 + 11 + 6 + 3 + 4; lines != want {
 		t.Errorf("%d lines, want %d", lines, want)
 	}
 }
@@ -72,12 +74,34 @@ func TestWidth(t *testing.T) {
 	}
 }
 
+func TestLabelsOfMarksDoNotOverlap(t *testing.T) {
+	t.Parallel()
+	label := regexp.MustCompile(`<text x="([\d.]+)" y="([\d.]+)"[^>]*bold[^>]*>([^<]+)`)
+	for _, at := range [][3]float64{{0, 1, 2}, {50, 50, 50}, {98, 99, 100}, {5, 50, 95}, {70, 10, 72}} {
+		chart := sample()
+		chart.Width = 342
+		chart.Marks = []Mark{{X: at[0], Label: "Today: 1,000"}, {X: at[1], Label: "Planned: 20"}, {X: at[2], Label: "Recommended: 64"}}
+		found, taken := label.FindAllStringSubmatch(chart.SVG(), -1), map[string]float64{}
+		for _, match := range found {
+			x, _ := strconv.ParseFloat(match[1], 64)
+			half := textWidth(match[3], small) / 2
+			if x-half < taken[match[2]] || x+half > chart.Width {
+				t.Errorf("marks at %v: %q overlaps another label or the edge", at, match[3])
+			}
+			taken[match[2]] = x + half
+		}
+		if len(found) != 3 {
+			t.Errorf("marks at %v: %d labels", at, len(found))
+		}
+	}
+}
+
 func TestTicks(t *testing.T) {
 	t.Parallel()
 	if diff := cmp.Diff([]float64{0, 500, 1000, 1500, 2000}, ticks(2000, 5)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	for _, test := range []struct{ most, want float64 }{{1828, 2000}, {3158, 4000}, {42_000, 50_000}, {0.7, 0.8}, {10, 10}} {
+	for _, test := range []struct{ most, want float64 }{{1828, 2000}, {3158, 4000}, {42_000, 50_000}, {0.7, 0.8}, {10, 10}, {0, 1}} {
 		if got := Limit(test.most, 5); math.Abs(got-test.want) > 1e-9 {
 			t.Errorf("an axis up to %v ends at %v, want %v", test.most, got, test.want)
 		}

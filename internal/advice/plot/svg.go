@@ -17,8 +17,9 @@ func (s *svg) document(title, subtitle string, w, h float64) string {
 		`font-family="Helvetica, Arial, 'DejaVu Sans', sans-serif">
 <title>%[3]s</title>
 <desc>%[4]s</desc>
-%[5]s</svg>
-`, px(w), px(h), escaped(title), escaped(subtitle), s.body.String())
+<rect width="%[1]s" height="%[2]s" fill="%[5]s"/>
+%[6]s</svg>
+`, px(w), px(h), escaped(title), escaped(subtitle), paper, s.body.String())
 }
 
 // begin begins an area that cuts off what is outside it. Its coordinates are those of the document.
@@ -33,16 +34,43 @@ func (s *svg) rect(x, y, w, h float64, fill string) {
 	fmt.Fprintf(&s.body, "<rect x=%q y=%q width=%q height=%q fill=%q/>\n", px(x), px(y), px(w), px(h), fill)
 }
 
-func (s *svg) line(points []Point, color string, width float64) {
-	var at strings.Builder
-	for i, point := range points {
-		if i > 0 {
-			at.WriteByte(' ')
-		}
-		at.WriteString(px(point.X) + "," + px(point.Y))
+func (s *svg) line(points []Point, color string, width float64, dashed bool) {
+	more := ""
+	if dashed {
+		more = ` stroke-dasharray="6 4"`
 	}
-	fmt.Fprintf(&s.body, "<polyline points=%q fill=\"none\" stroke=%q stroke-width=%q stroke-linejoin=\"round\"/>\n",
-		at.String(), color, px(width))
+	fmt.Fprintf(&s.body, "<polyline points=%q fill=\"none\" stroke=%q stroke-width=%q stroke-linejoin=\"round\"%s/>\n",
+		path(points), color, px(width), more)
+}
+
+func (s *svg) polygon(points []Point, color string, opacity float64) {
+	fmt.Fprintf(&s.body, "<polygon points=%q fill=%q fill-opacity=%q/>\n", path(points), color, px(opacity))
+}
+
+func (s *svg) dot(at Point, color string) {
+	fmt.Fprintf(&s.body, "<circle cx=%q cy=%q r=\"4\" fill=%q/>\n", px(at.X), px(at.Y), color)
+}
+
+func path(points []Point) string {
+	var all []string
+	for _, point := range points {
+		all = append(all, px(point.X)+","+px(point.Y))
+	}
+	return strings.Join(all, " ")
+}
+
+// paragraph writes a text below y, wraps it between words, and returns its lower end.
+func (s *svg) paragraph(x, y, width float64, text string, style style) float64 {
+	for words := strings.Fields(text); len(words) > 0; {
+		n := 1
+		for n < len(words) && textWidth(strings.Join(words[:n+1], " "), style.size) <= width {
+			n++
+		}
+		y += 1.45 * style.size
+		s.text(x, y, strings.Join(words[:n], " "), style)
+		words = words[n:]
+	}
+	return y
 }
 
 func (s *svg) text(x, y float64, text string, style style) {
