@@ -140,7 +140,7 @@ func TestOldFlagsHaveEffects(t *testing.T) {
 		{"simulate --rate 10 --run 3s --workers 2", 2, "remove one"},
 		{"simulate --rate NaN", 2, "above 0"},
 		{"simulate --max-events 10", 6, "stopped early"},
-		{"simulate --arrivals-from store --lane mail --newest 7", 0, "burst: 7 rows"},
+		{"simulate --arrivals-from store --lane mail --newest 7", 0, "burst: 7 deliveries"},
 		{"demo --store= --backend river --file " + b.file("one.jsonl", eventWithAllKeys), 0, "River needs PostgreSQL"},
 		{"worker --backend river+sqlite:river.db", 1, "River needs PostgreSQL"},
 		{"migrate down --force", 1, "changes nothing"},

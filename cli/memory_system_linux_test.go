@@ -64,7 +64,7 @@ func TestRefusalsUnderMemoryCap(t *testing.T) {
 		{"fire --file -", "x", "longer than 64 MiB"},
 		{"fire a --payload @-", "x\n", "longer than 64 MiB"},
 		{"simulate --arrivals-from -", "1", "longer than 64 MiB"},
-		{"simulate --arrivals-from -", "1\n", "at most 2,000,000 rows"},
+		{"simulate --arrivals-from -", "1\n", "at most 2,000,000 deliveries"},
 		{"simulate --backlog 9000000000", "x", "the limit is 2000000"},
 		{"ui --users /dev/zero", "x", "longer than 16 MiB"},
 		{"relay --once --backend rediss://" + closedPort(t) + "?cacertfile=/dev/zero", "x", "longer than 16 MiB"},

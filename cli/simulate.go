@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 
@@ -40,23 +39,25 @@ func (a *app) simulateCommand() *cobra.Command {
 	cmd := withJSON(&cobra.Command{
 		Use:   "simulate",
 		Short: "Simulate the relays, queue and workers of a lane",
-		Long: `Simulate the relays, queue and workers of a lane, with or without failures. The same --seed
-gives the same result. Scenarios:
+		Long: `Simulate a lane's relays, queue and workers, to see how it copes with a burst or a failure.
+It doesn't need any servers, and the same --seed always gives the same result.
 
-  burst          28,000 rows that are due at once
-  steady         rows that become due one by one
-  workers-down   a burst; all workers are down for 10m
-  slow           a burst; runs take 20 times as long for 5m
-  queue-loss     a burst; the queue loses its messages
-  relays-down    a burst; all relays are down for 1m
-  incident       a reported incident: a burst, a lease of 15m and no window
+Pick one of these scenarios, and use the other flags to change its numbers:
 
-Flags override the numbers of a scenario. --arrivals continue until the failure is over and
-its backlog is gone. --arrivals-from sets the time at which each row becomes due: "store"
-uses the newest rows of --lane, and a file has one time or number of seconds per line.
+  burst          28,000 deliveries are due at once
+  steady         deliveries arrive one by one
+  workers-down   during a burst, all workers are down for 10m
+  slow           during a burst, runs take 20 times as long for 5m
+  queue-loss     during a burst, the queue loses its messages
+  relays-down    during a burst, all relays are down for 1m
+  incident       a burst outlasts a queue lease of 15m, with --no-window
 
-The exit status is 0 if every row was settled, 5 if the backlog never ends, and 6 if the
-simulation became too long.`,
+With --arrivals, new deliveries keep arriving until the failure is over and its backlog is
+gone. To replay real traffic instead, pass --arrivals-from store for the newest deliveries of
+--lane, or pass a file with one time or number of seconds per line.
+
+The exit status is 0 if every delivery finished, 5 if the backlog never clears, and 6 if the
+simulation ran out of steps.`,
 		Example: `  bridge simulate --scenario incident --plot incident.svg
   bridge simulate --scenario workers-down --lease 1m --no-window
   bridge simulate --arrivals-from store --lane mail --slots 20 --run 1s`,
@@ -66,13 +67,13 @@ simulation became too long.`,
 	})
 	flags, s := cmd.Flags(), &f.simulation
 	flags.StringVar(&f.scenario, "scenario", "burst", "scenario to simulate")
-	flags.IntVar(&s.Rows, "backlog", 0, "`rows` due at the start")
-	flags.Float64Var(&s.Arrivals, "arrivals", 0, "`rows` per second that become due later")
+	flags.IntVar(&s.Rows, "backlog", 0, "number of `deliveries` that are due at the start")
+	flags.Float64Var(&s.Arrivals, "arrivals", 0, "new `deliveries` per second")
 	addWorkerFlags(flags, &f.workers, &s.Workers, &s.RateLimit)
-	flags.DurationVar(&s.Run, "run", 0, "average time of a run")
-	flags.Float64Var(&s.CV, "cv", 0, "run time's standard deviation ÷ its average")
-	flags.DurationVar(&s.Lease, "lease", 0, "the queue lease")
-	flags.StringVar(&f.staleCost, "stale-cost", "5ms", "time that a stale message costs a worker, or full: as long as a run")
+	flags.DurationVar(&s.Run, "run", 0, "average run time")
+	flags.Float64Var(&s.CV, "cv", 0, "how much run times vary: standard deviation ÷ average")
+	flags.DurationVar(&s.Lease, "lease", 0, "length of the queue lease")
+	flags.StringVar(&f.staleCost, "stale-cost", "5ms", staleCostUsage)
 	flags.IntVar(&s.Relays, "relays", 0, "number of relays")
 	flags.BoolVar(&s.NoWindow, "no-window", false, "enqueue all due deliveries at once")
 	flags.DurationVar(&s.MaxWait, "max-wait", 0, "longest that a message should stay queued")
@@ -80,10 +81,10 @@ simulation became too long.`,
 	flags.DurationVar(&f.fault.For, "fault-for", 0, "how long the failure lasts")
 	flags.Float64Var(&f.fault.Share, "fault-share", 0, "`share` of the workers, messages or relays that fail")
 	flags.Float64Var(&f.fault.Slowdown, "slowdown", 0, "how many `times` longer runs take during the failure")
-	flags.StringVar(&f.arrivalsFrom, "arrivals-from", "", "store, or a `file` with times; - is standard input")
+	flags.StringVar(&f.arrivalsFrom, "arrivals-from", "", "`file` with arrival times, - for standard input, or store")
 	flags.StringVar(&f.lane, "lane", waybill.DefaultLane, "`lane` for --arrivals-from store")
 	flags.Uint64Var(&s.Seed, "seed", 0, "random seed")
-	flags.StringVar(&f.plot, "plot", "", "SVG `file` for a chart with and without the window")
+	flags.StringVar(&f.plot, "plot", "", "write a chart with and without the window to this SVG `file`")
 	return cmd
 }
 
@@ -94,7 +95,7 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 	a.unusedIf(f.fault.Kind != sizing.SlowRuns, cmd, "it is for the scenario slow", "slowdown")
 	a.unusedIf(f.fault.Kind == sizing.SlowRuns, cmd, "all runs are slow in this scenario", "fault-share")
 	a.unusedIf(f.simulation.NoWindow && f.plot == "", cmd, "there is no window", "max-wait")
-	a.unusedIf(f.arrivalsFrom != "", cmd, "--arrivals-from has the rows", "backlog", "arrivals")
+	a.unusedIf(f.arrivalsFrom != "", cmd, "--arrivals-from supplies the deliveries", "backlog", "arrivals")
 	a.unusedIf(f.arrivalsFrom != "store", cmd, "it needs --arrivals-from store", "newest")
 	if f.arrivalsFrom != "" {
 		var err error
@@ -155,10 +156,7 @@ func drawSimulation(ctx context.Context, f *simulateFlags, rows int) error {
 		}
 	}
 	chart := advice.WindowChart(simulationTitle(f.scenario, f.simulation, rows), f.simulation, &without, &with)
-	if err := os.WriteFile(f.plot, []byte(chart.SVG()), 0o644); err != nil {
-		return fmt.Errorf("--plot: %w", err)
-	}
-	return nil
+	return writePlot(f.plot, chart.SVG())
 }
 
 // complete adds the values of the scenario.
@@ -208,8 +206,8 @@ func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 
 func simulationTitle(scenario string, s sizing.Simulation, rows int) string {
 	return fmt.Sprintf("%s: %s, %s, runs of %s, a queue lease of %s",
-		scenario, words.Count(rows, "row", "rows"), words.Count(s.Workers, "slot", "slots"), advice.Short(s.Run.Seconds()),
-		advice.Span(s.Lease.Seconds()))
+		scenario, words.Count(rows, "delivery", "deliveries"), words.Count(s.Workers, "slot", "slots"),
+		advice.Short(s.Run.Seconds()), advice.Span(s.Lease.Seconds()))
 }
 
 func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
@@ -221,20 +219,20 @@ func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
 	lines := newTable(2)
 	switch result.End {
 	case sizing.EndSettled:
-		lines.add("all rows settled after", advice.Short(result.Finish))
+		lines.add("all deliveries finished after", advice.Short(result.Finish))
 	case sizing.EndCollapsed:
-		lines.add("never ends", fmt.Sprintf("%s settled after %s, and then workers got only stale messages",
-			words.Count(result.Settled, "row was", "rows were"), advice.Short(result.Finish)))
+		lines.add("never clears", fmt.Sprintf("%s finished in %s, and then workers only got stale messages",
+			words.Count(result.Settled, "delivery", "deliveries"), advice.Short(result.Finish)))
 	case sizing.EndLimit:
-		lines.add("stopped early", fmt.Sprintf("%s settled after %s, when the simulation became too long",
-			words.Count(result.Settled, "row was", "rows were"), advice.Short(result.Finish)))
+		lines.add("stopped early", fmt.Sprintf("%s had finished after %s, when the simulation ran out of steps",
+			words.Count(result.Settled, "delivery", "deliveries"), advice.Short(result.Finish)))
 	}
 	if f.freeSlots > 0 {
-		lines.add("further slots kept free", words.Grouped(f.freeSlots))
+		lines.add("slots kept free for other receivers", words.Grouped(f.freeSlots))
 	}
 	if s.Arrivals > 0 || s.DueAt != nil {
 		lines.add("largest backlog", words.Grouped(result.LargestBacklog))
-		lines.add("wait of arrivals", fmt.Sprintf("usually %s, and in 99 of 100 cases at most %s",
+		lines.add("median wait of new deliveries", fmt.Sprintf("%s (p99: %s)",
 			advice.Short(result.UsualWait), advice.Short(result.LongWait)))
 	}
 	stale := words.Grouped(result.StaleMessages)
@@ -244,10 +242,10 @@ func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
 	lines.add("stale messages", stale)
 	lines.add("most messages in the queue", words.Grouped(result.DeepestQueue))
 	lines.add("longest wait in the queue", advice.Short(result.LongestWait))
-	lines.add("writes per row", fmt.Sprintf("%.2f", result.WritesPerRow))
+	lines.add("database writes per delivery", fmt.Sprintf("%.2f", result.WritesPerRow))
 	if len(s.Faults) > 0 {
-		lines.add("rows hit by the failure", words.Grouped(result.Hit))
-		lines.add("all of them settled after", advice.Short(result.Recovery))
+		lines.add("deliveries hit by the failure", words.Grouped(result.Hit))
+		lines.add("all of them finished after", advice.Short(result.Recovery))
 	}
 	lines.print(out)
 }
@@ -286,7 +284,7 @@ func readArrivals(stdin io.Reader, path string) (arrivals []time.Duration, err e
 	var first, last time.Time
 	err = readLines(stdin, path, func(line []byte) error {
 		if len(arrivals) == maxArrivals {
-			return fmt.Errorf("a simulation has at most %s rows: use a part of the file", words.Grouped(maxArrivals))
+			return fmt.Errorf("a simulation has at most %s deliveries: use a part of the file", words.Grouped(maxArrivals))
 		}
 		at, err := parseMoment(string(line))
 		if len(arrivals) == 0 {

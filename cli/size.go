@@ -30,6 +30,8 @@ const (
 	exitUnknown  = exitStatus(6) // there is no result
 )
 
+const staleCostUsage = "time that a worker spends on a stale message, or full for a whole run"
+
 type sizeFlags struct {
 	advice.Question
 	staleCost string
@@ -44,55 +46,57 @@ func (a *app) sizeCommand() *cobra.Command {
 	f := sizeFlags{Question: advice.Question{Load: sizing.NewLoad(0)}}
 	cmd := withJSON(&cobra.Command{
 		Use:   "size",
-		Short: "Calculate the slots, the rate and the leases that a load needs",
-		Long: `Calculate the slots that a load needs, when its backlog ends, and how long arrivals wait.
+		Short: "Calculate how many slots and how long a lease a load needs",
+		Long: `Calculate how many worker slots a load needs, how long deliveries wait, and when a backlog
+will be gone. Recommendations keep 10% of the slots in reserve, in case runs get slower.
 
-Usually you give --run, with --arrivals for steady traffic, or with --backlog and --within.
---live measures these on a running lane, and also advises each receiver's Lease and Timeout.
-Flags override the measured values.
+Pass the average run time as --run. Then add --arrivals for steady traffic, or --backlog and
+--within for a deadline. With --live, Waybill measures a running lane instead, and also
+recommends a Lease and a Timeout for each receiver. Any flags override the measured values.
 
-By default a relay has a window: the backlog waits in the database, and the default queue
-lease is long enough. With --no-window the backlog waits in the queue. If the lease expires
-first, a row is enqueued again, and a worker spends --stale-cost on the first message.
+The default queue lease is long enough for any backlog, because relays leave the backlog in
+the database. You only have to size it if you run relays with --no-window.
 
-With --check the exit status is 0 if the queue lease is long enough, 4 if less than a fifth
-of it is left, 5 if it is too short or the slots are too few for --within, and 6 if there is
-no result. With --live it judges the relays as they run, and otherwise relays with --no-window.`,
+With --check, the exit status is 0 if the slots and the queue lease are enough, 4 if less
+than 20% of the lease is left, 5 if the lease is too short or there are fewer slots than
+recommended for --within, and 6 if there is no result. It checks --lease as if relays ran
+with --no-window, unless you add --live to check them as they actually run.`,
 		Example: `  bridge size --arrivals 50/s --run 1s
   bridge size --backlog 200000 --arrivals 20/s --p50 1s --p99 20s --within 6h
   bridge size --backlog 100000 --run 300ms --rate-limit 20/s --within 1h
-  bridge size --outage 1h --arrivals 20/s --run 500ms --slots 20
-  bridge size --backlog 28000 --slots 20 --run 1s --no-window --table --plot lease.svg
+  bridge size --outage 1h --arrivals 20/s --run 500ms --slots 20 --plot outage.svg
+  bridge size --backlog 28000 --slots 20 --run 1s --no-window --table
   bridge size --live --lane mail --check`,
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{globalsInHelp: readerFlags + queueFlags},
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.size(cmd, &f) },
 	})
 	flags, load := cmd.Flags(), &f.Load
-	flags.IntVar(&load.Backlog, "backlog", 0, "`rows` in the largest backlog")
-	flags.DurationVar(&f.Within, "within", 0, "calculate the slots to finish within this time")
-	flags.DurationVar(&f.Outage, "outage", 0, "time for which nothing is delivered")
-	flags.Float64Var(&load.Drain, "rate", 0, "`rows` per second that all workers settle (default slots ÷ run)")
+	flags.IntVar(&load.Backlog, "backlog", 0, "number of `deliveries` that are already waiting")
+	flags.DurationVar(&f.Within, "within", 0, "deadline for clearing the backlog")
+	flags.DurationVar(&f.Outage, "outage", 0, "length of an outage in which nothing is delivered")
+	flags.Float64Var(&load.Drain, "rate", 0, "`deliveries` per second that all workers finish (default slots ÷ run)")
 	addWorkerFlags(flags, &f.Workers, &load.Workers, &load.RateLimit)
-	flags.DurationVar(&load.Run, "run", 0, "average time of a run")
-	flags.Float64Var(&load.CV, "cv", load.CV, "run time's standard deviation ÷ its average")
-	flags.Float64Var(&load.Arrivals, "arrivals", 0, "`rows` per second that become due later")
+	flags.DurationVar(&load.Run, "run", 0, "average run time")
+	flags.Float64Var(&load.CV, "cv", load.CV, "how much run times vary: standard deviation ÷ average")
+	flags.Float64Var(&load.Arrivals, "arrivals", 0, "new `deliveries` per second")
 	flags.Float64Var(&load.Confidence, "confidence", load.Confidence,
-		"`share` of such backlogs that must finish in time")
+		"`share` of cases that must meet the deadline")
 	flags.DurationVar(&load.Lease, "lease", 0, "queue lease to check (default the recommended one)")
 	flags.StringVar(&f.staleCost, "stale-cost", load.StaleCost.String(),
-		"time that a stale message costs a worker, or full: as long as a run")
+		staleCostUsage)
 	flags.BoolVar(&f.live, "live", false, "measure a running lane")
 	flags.StringVar(&f.lane, "lane", waybill.DefaultLane, "`lane` to measure")
-	flags.BoolVar(&f.check, "check", false, "return the result as the exit status")
-	flags.BoolVar(&f.NoWindow, "no-window", false, "also calculate the queue lease without a window")
-	flags.BoolVar(&f.table, "table", false, "compare queue leases for --no-window")
-	flags.StringVar(&f.plot, "plot", "", "SVG `file` for a chart")
+	flags.BoolVar(&f.check, "check", false, "report the result in the exit status")
+	flags.BoolVar(&f.NoWindow, "no-window", false, "also calculate the queue lease for relays with --no-window")
+	flags.BoolVar(&f.table, "table", false, "compare several queue leases for --no-window")
+	flags.StringVar(&f.plot, "plot", "", "write the answer and its charts to this SVG `file`")
 	groupFlags(cmd, "The load", "arrivals", "backlog", "outage", "live", "lane")
-	groupFlags(cmd, "The time of a run", "run", "cv", "p50", "p99")
-	groupFlags(cmd, "The goal", "within", "confidence", "check")
+	groupFlags(cmd, "The run time", "run", "cv", "p50", "p99")
+	groupFlags(cmd, "The goal", "within", "confidence")
 	groupFlags(cmd, "The workers", "slots", "processes", "receiver-count", "rate-limit", "rate")
-	groupFlags(cmd, "The queue lease without a window", "no-window", "lease", "stale-cost", "table", "plot")
+	groupFlags(cmd, "The queue lease without a window", "no-window", "lease", "stale-cost", "table")
+	groupFlags(cmd, "The result", "plot", "check")
 	return cmd
 }
 
@@ -111,7 +115,7 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 		}
 	}
 	// These flags ask about the lease without a window too.
-	f.NoWindow = f.NoWindow || f.table || f.plot != "" || (f.check && !f.live && f.Load.Lease > 0)
+	f.NoWindow = f.NoWindow || f.table || ((f.check || f.plot != "") && !f.live && f.Load.Lease > 0)
 	report, err := advice.New(f.Question)
 	if err != nil {
 		if f.live && f.Live.Limits != "" { // they can be the reason for too few runs
@@ -134,21 +138,22 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	case err != nil:
 		return err
 	case f.check:
-		return exitOf(report)
+		_, status := checkOf(report)
+		return status
 	case report.Endless() && !f.live && f.Within == 0:
-		return errors.New("the backlog never ends, because rows arrive at least as fast as they are settled")
+		return errors.New("the backlog never clears, because deliveries arrive at least as fast as workers finish them")
 	}
 	return nil
 }
 
 // addWorkerFlags adds the flags that size and simulate share.
 func addWorkerFlags(flags *pflag.FlagSet, w *advice.Workers, slots *int, rateLimit *float64) {
-	flags.IntVar(slots, "slots", 0, "concurrent runs of all workers")
-	flags.IntVar(&w.Processes, "processes", 0, "workers that share the slots (default 1)")
-	flags.IntVar(&w.Receivers, "receiver-count", 0, "receivers of each worker (default 1)")
-	flags.Float64Var(rateLimit, "rate-limit", 0, "`runs` that may start, as in 20/s")
-	flags.DurationVar(&w.P50, "p50", 0, "time of most runs, instead of --run")
-	flags.DurationVar(&w.P99, "p99", 0, "time of one run in 100, instead of --cv")
+	flags.IntVar(slots, "slots", 0, "slots of all workers together")
+	flags.IntVar(&w.Processes, "processes", 0, "number of workers that share the slots (default 1)")
+	flags.IntVar(&w.Receivers, "receiver-count", 0, "number of receivers that each worker runs (default 1)")
+	flags.Float64Var(rateLimit, "rate-limit", 0, "limit on how many `runs` may start, such as 20/s")
+	flags.DurationVar(&w.P50, "p50", 0, "median run time, instead of --run")
+	flags.DurationVar(&w.P99, "p99", 0, "p99 run time, instead of --cv")
 }
 
 func checkWorkerFlags(flags *pflag.FlagSet) error {
@@ -158,11 +163,11 @@ func checkWorkerFlags(flags *pflag.FlagSet) error {
 	}
 	switch {
 	case given("p50") && given("run"):
-		return usagef("--p50 excludes --run: remove one")
+		return usagef("--p50 and --run can't be combined: remove one")
 	case given("p99") && given("cv"):
-		return usagef("--p99 excludes --cv: remove one")
+		return usagef("--p99 and --cv can't be combined: remove one")
 	case given("p50") && !given("p99"):
-		return usagef("--p50 needs --p99, the time of one run in 100")
+		return usagef("--p50 needs --p99, the run time that 99%% of runs stay below")
 	}
 	return nil
 }
@@ -174,15 +179,15 @@ func (f *sizeFlags) complete(flags *pflag.FlagSet) (err error) {
 	steady := f.Load.Backlog == 0 && f.Outage == 0 && f.Load.Arrivals != 0
 	switch {
 	case !f.live && !given("backlog") && !given("arrivals"):
-		return usagef("--backlog is missing: give the largest backlog that you expect, or --arrivals")
+		return usagef("--backlog is missing: pass the largest backlog that you expect, or --arrivals")
 	case given("within") && f.Within <= 0:
 		return usagef("--within %s: use a time above 0, such as 30m", f.Within)
 	case !f.live && given("within") && !hasRun && !(given("rate") && given("slots")):
-		return usagef("--within needs --run, the average time of a run")
+		return usagef("--within needs --run, the average run time")
 	case !f.live && !given("rate") && !hasRun:
-		return usagef("--run is missing: give the average time of a run, or --p50 and --p99")
+		return usagef("--run is missing: pass the average run time, or --p50 and --p99")
 	case !f.live && !steady && !slices.ContainsFunc([]string{"within", "slots", "rate", "rate-limit"}, given):
-		return usagef("a backlog needs --within or --slots: give the time that it may take, or the slots that you have")
+		return usagef("a backlog needs --within or --slots: pass your deadline, or the slots that you have")
 	case f.check && !f.live && !given("lease") && !given("within"):
 		return usagef("--check needs --lease or --within")
 	case given("lane") && !f.live:
@@ -223,7 +228,7 @@ func (f *sizeFlags) noAnswer(cmd *cobra.Command, err error) error {
 	case errors.Is(err, sizing.ErrInvalid):
 		return usagef("%v", err)
 	case f.live && (errors.Is(err, sizing.ErrNoDrain) || errors.Is(err, sizing.ErrFewSamples)):
-		err = fmt.Errorf("lane %s has too few ended runs to measure its rate: give --rate, or --slots and --run", f.lane)
+		err = fmt.Errorf("lane %s has too few finished runs to measure: pass --rate, or --slots and --run", f.lane)
 	}
 	if !f.check {
 		return err
@@ -235,14 +240,17 @@ func (f *sizeFlags) noAnswer(cmd *cobra.Command, err error) error {
 	return exitUnknown
 }
 
-func exitOf(r *advice.Report) error {
+// checkOf returns why --check fails, and its exit status.
+func checkOf(r *advice.Report) (reason string, status error) {
 	switch {
-	case r.Verdict == advice.TooShort || r.TooFewSlots():
-		return exitTooShort
+	case r.TooFewSlots():
+		return advice.Shortfall(r), exitTooShort
+	case r.Verdict == advice.TooShort:
+		return "the queue lease is too short", exitTooShort
 	case r.Verdict == advice.Tight:
-		return exitTight
+		return "less than 20% of the queue lease is in reserve", exitTight
 	}
-	return nil
+	return "", nil
 }
 
 // measure sets the question for the running lane. Flags override its measurements.
@@ -290,13 +298,16 @@ func (f *sizeFlags) print(out io.Writer, r *advice.Report) {
 			fmt.Fprintln(out, printable(line))
 		}
 	} else if f.check && r.Verdict != "" {
-		fmt.Fprintln(out, "--check judges the lease for --no-window. Add --live to judge the relays that run.")
+		fmt.Fprintln(out, "--check assumes that relays run with --no-window. Add --live to check them as they actually run.")
 	}
-	fmt.Fprintf(out, "for %s\n", r.Input())
+	fmt.Fprintln(out, r.Input())
+	if reason, _ := checkOf(r); f.check && reason != "" {
+		fmt.Fprintf(out, "The check fails because %s.\n", reason)
+	}
 }
 
 func printLeases(out io.Writer, rows []advice.Row) {
-	leases := newTable(0, "LEASE", "ROWS IN TIME", "STALE MESSAGES", "ALL SETTLED AFTER", "")
+	leases := newTable(0, "LEASE", "START IN TIME", "STALE MESSAGES", "FINISHED AFTER", "")
 	leases.lastLeft = true
 	for _, row := range rows {
 		stale, finish := words.Grouped(row.StaleMessages), advice.Short(row.Finish)
@@ -308,14 +319,21 @@ func printLeases(out io.Writer, rows []advice.Row) {
 	leases.print(out)
 }
 
-// draw writes a chart for leases of different lengths.
+// draw writes the figures and charts of the dashboard's sizing page to a file.
 func draw(r *advice.Report, path string) error {
-	const points = 400
-	chart, err := r.Chart(points)
+	lane := ""
+	if r.Live != nil {
+		lane = r.Live.Lane
+	}
+	sheet, err := advice.SheetOf(r, lane)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(path, []byte(chart.SVG()), 0o644); err != nil {
+	return writePlot(path, sheet.SVG())
+}
+
+func writePlot(path, svg string) error {
+	if err := os.WriteFile(path, []byte(svg), 0o644); err != nil {
 		return fmt.Errorf("--plot: %w", err)
 	}
 	return nil

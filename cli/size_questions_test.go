@@ -18,62 +18,62 @@ func TestPlannersQuestions(t *testing.T) {
 			more        []string
 		}{
 			// 50 ÷ 0.9 = 55.6. By Erlang's formula 31 % wait, and 1 % for more than ln 31 ÷ (56 - 50) = 0.57 s.
-			{"--arrivals 50 --run 1s", "Use 56 slots for 50 arrivals/s.", []string{"usually waits 0s", "at most 57"}},
+			{"--arrivals 50 --run 1s", "Use 56 slots to keep up with 50 deliveries/s.", []string{"start right away", "p99 wait is 57"}},
 			// With 3 slots, 1 in 11 waits, and 1 % for more than ln 9.1 ÷ 2 = 1.1 runs.
-			{"--arrivals 1/min --run 1m", "Use 4 slots for 1 arrivals/min.", nil},
-			{"--arrivals 50 --run 1s --slots 80", "The slots are enough for 50 arrivals/s. That needs 56 slots.", nil},
+			{"--arrivals 1/min --run 1m", "Use 4 slots to keep up with 1 delivery/min.", nil},
+			{"--arrivals 50 --run 1s --slots 80", "You have enough slots to keep up with 50 deliveries/s. You need 56 slots.", nil},
 			// At nine tenths of the speed, a run takes 1.11 s, and the long wait is 1.05 s with 58 slots and 0.7 s with 59.
-			{"--arrivals 50 --run 1s --cv 0 --within 2s", "Use 59 slots to settle each row within 2s.", nil},
+			{"--arrivals 50 --run 1s --cv 0 --within 2s", "Use 59 slots to finish each delivery within 2s.", nil},
 			// 77 % wait: half of all rows for more than ln 1.54 ÷ 1.5 = 0.29 s.
-			{"--arrivals 50.5 --run 1s --slots 52", "Use 57 slots", []string{"With 52 slots:", "usually waits 287ms", "in reserve"}},
+			{"--arrivals 50.5 --run 1s --slots 52", "Use 57 slots", []string{"With 52 slots,", "median wait is 287ms", "in reserve"}},
 
 			// (200,000 ÷ 21,600 + 20) ÷ 0.9 = 32.5. The end is after 200,000 ÷ 13, and the wait is 200,000 ÷ 33.
 			{
-				"--backlog 200000 --arrivals 20 --run 1s --within 6h", "Use 33 slots to end within 6h.",
-				[]string{"after about 4h16m", "up to 1h41m", "own lane"},
+				"--backlog 200000 --arrivals 20 --run 1s --within 6h", "Use 33 slots to finish within 6h.",
+				[]string{"in about 4h16m", "up to 1h41m", "own lane"},
 			},
 
 			// The average is 1.19 s, and 100,000 × 1.19 ÷ 3,600 ÷ 0.9 = 36.7. A lognormal time has the average 2.29 s.
 			{
 				"--backlog 100000 --p50 1s --p99 20s --within 1h",
-				"Use 38 slots to end within 1h if slow runs are rare, and 81 if many take 1s to 20s.\n",
-				[]string{"the usual case needs 37", "runs of 1.2s", "average is about 2.3s: 100,000 rows are settled after about 1h4"},
+				"Use 38 slots to finish within 1h if slow runs are rare, or 81 if many take 1s to 20s.\n",
+				[]string{"A typical case only needs 37", "run time of 1.2s", "average is about 2.3s, and 100,000 deliveries finish in about 1h4"},
 			},
-			{"--backlog 100000 --run 1.19s --p99 20s --within 1h", "Use ", []string{"the usual case needs 38"}},
+			{"--backlog 100000 --run 1.19s --p99 20s --within 1h", "Use ", []string{"A typical case only needs 38"}},
 			// The slowest of the last runs takes about 50 s, and 2,000 × 2 ÷ 250 ÷ 0.9 = 17.8.
-			{"--backlog 2000 --run 2s --cv 3 --within 5m", "Use 18 slots to end within 5m in the usual case.", []string{"slowest run"}},
+			{"--backlog 2000 --run 2s --cv 3 --within 5m", "Use 18 slots to finish within 5m in a typical case.", []string{"slowest run"}},
 
 			// 100,000 ÷ 3,600 = 27.8, and 100,000 ÷ 20 = 1h23m20s. The rates need 28 × 0.3 ÷ 0.9 and 20 × 0.3 ÷ 0.9 slots.
 			{
 				"--backlog 100000 --run 300ms --rate-limit 20/s --within 1h",
-				"20/s is too slow to end within 1h. That needs 28/s and 10 slots.", []string{"1h23m2", "more than 7 slots cannot help"},
+				"20/s is too slow to finish within 1h. You need 28/s and 10 slots.", []string{"1h23m2", "more than 7 slots won't help"},
 			},
-			{"--backlog 100000 --run 300ms --rate 20/s --within 1h", "20/s is too slow to end within 1h. That needs 28/s", nil},
-			{"--backlog 100000 --run 300ms --rate 20/s --slots 50 --within 1h", "20/s is too slow to end within 1h. That needs 28/s", nil},
-			{"--backlog 100000 --run 300ms --rate-limit 28/s --within 1h", "Use 10 slots to end within 1h.", []string{"59m3"}},
-			{"--backlog 100000 --run 300ms --rate-limit 20/s", "100,000 rows are settled after about 1h23m2", []string{"7 slots"}},
-			{"--backlog 100000 --run 300ms --rate-limit 20/s --slots 3", "100,000 rows are settled after about 2h46m", nil},
-			{"--backlog 600 --run 1s --rate-limit 5/min --within 1h", "5/min is too slow to end within 1h. That needs 11/min", nil},
+			{"--backlog 100000 --run 300ms --rate 20/s --within 1h", "20/s is too slow to finish within 1h. You need 28/s", nil},
+			{"--backlog 100000 --run 300ms --rate 20/s --slots 50 --within 1h", "20/s is too slow to finish within 1h. You need 28/s", nil},
+			{"--backlog 100000 --run 300ms --rate-limit 28/s --within 1h", "Use 10 slots to finish within 1h.", []string{"59m3"}},
+			{"--backlog 100000 --run 300ms --rate-limit 20/s", "100,000 deliveries finish in about 1h23m2", []string{"7 slots"}},
+			{"--backlog 100000 --run 300ms --rate-limit 20/s --slots 3", "100,000 deliveries finish in about 2h46m", nil},
+			{"--backlog 600 --run 1s --rate-limit 5/min --within 1h", "5/min is too slow to finish within 1h. You need 11/min", nil},
 
 			// 20 × 3,600 rows, and 40 - 20 per second remain for them.
 			{
-				"--outage 1h --arrivals 20 --run 500ms --slots 20", "The outage leaves 72,000 rows, which are gone about 1h0m",
-				[]string{"up to 1h."},
+				"--outage 1h --arrivals 20 --run 500ms --slots 20", "Catching up on the outage's 72,000 deliveries takes about 1h0m",
+				[]string{"up to 1h until"},
 			},
 			// 180,000 ÷ (56 - 50) = 8h20m
 			{
-				"--outage 1h --arrivals 50/s --run 1s --slots 56", "The outage leaves 180,000 rows, which are gone about 8h20m",
-				[]string{"within 8h31m"},
+				"--outage 1h --arrivals 50/s --run 1s --slots 56", "Catching up on the outage's 180,000 deliveries takes about 8h20m",
+				[]string{"p99: 8h31m"},
 			},
 			// (72,000 ÷ 1,800 + 20) × 0.5 ÷ 0.9 = 33.3
-			{"--outage 1h --arrivals 20 --run 500ms --within 30m", "Use 34 slots to end within 30m after the outage.", nil},
+			{"--outage 1h --arrivals 20 --run 500ms --within 30m", "Use 34 slots to catch up within 30m after the outage.", nil},
 
 			// 160 × 4 ÷ 96 ÷ 0.9 = 7.4 slots must run.
 			{"--backlog 160 --run 4s --cv 0 --within 100s", "Use 8 slots", []string{"--receiver-count"}},
 			{"--backlog 160 --run 4s --cv 0 --within 100s --receiver-count 2", "Use 9 slots", []string{"1 of the 9 slots"}},
 			{"--backlog 160 --run 4s --cv 0 --within 100s --receiver-count 3", "Use 10 slots", []string{"2 of the 10 slots"}},
 			{"--arrivals 50 --run 1s --receiver-count 3 --processes 4", "Use 64 slots", []string{"8 of the 64 slots"}},
-			{"--backlog 160 --run 4s --cv 0 --slots 8 --receiver-count 3", "160 rows are settled after about 1m52s", nil},
+			{"--backlog 160 --run 4s --cv 0 --slots 8 --receiver-count 3", "160 deliveries finish in about 1m52s", nil},
 		} {
 			got := b.run(strings.Fields("size " + test.args)...)
 			if got.status != 0 || !strings.HasPrefix(got.out, test.first) || strings.Contains(got.out, "window") {
@@ -157,7 +157,7 @@ func TestPlannersMistakes(t *testing.T) {
 		// A load that never ends is a failure, but the answer still has its remedy.
 		for args, want := range map[string]string{
 			"size --arrivals 50 --run 1s --slots 40":      "Use 56 slots",
-			"size --arrivals 50 --run 1s --rate-limit 20": "20/s is too slow for 50 arrivals/s. That needs 56/s",
+			"size --arrivals 50 --run 1s --rate-limit 20": "20/s is too slow to keep up with 50 deliveries/s. You need 56/s",
 		} {
 			if got := b.run(strings.Fields(args)...); got.status != 1 || !strings.HasPrefix(got.out, want) {
 				t.Errorf("%s: %+v, want exit status 1 and %q", args, got, want)

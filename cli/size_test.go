@@ -23,31 +23,31 @@ func TestSizeText(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
 		for _, test := range []struct{ args, want string }{
-			{"--backlog 50000 --run 2s --within 30m", `Use 64 slots to end within 30m.
-  50,000 rows are settled after about 26m16s, and in 99 of 100 cases within 26m59s.
-  With several receivers, a worker keeps up to 2 slots free: give --receiver-count.
+			{"--backlog 50000 --run 2s --within 30m", `Use 64 slots to finish within 30m.
+  50,000 deliveries finish in about 26m16s (p99: 26m59s).
+  If your workers run several receivers, pass --receiver-count, because each worker then keeps up to 2 slots free.
 
-for 50,000 rows, 32 rows/s (slots ÷ run time), 64 slots, runs of 2s
+This is based on a backlog of 50,000 deliveries, 64 slots, an average run time of 2s and a throughput of 32/s (slots ÷ run time).
 `},
-			{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 rows are settled after about 23m25s, and in 99 of 100 cases within 23m56s.
-  With several receivers, a worker keeps up to 2 slots free: give --receiver-count.
+			{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 deliveries finish in about 23m25s (p99: 23m56s).
+  If your workers run several receivers, pass --receiver-count, because each worker then keeps up to 2 slots free.
 
 With --no-window: A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.
-  By calculation, the last message waits at most 26m19s in 99 of 100 cases.
-  15,886 rows start in time
-  about 12,000 messages are stale, and 18,020 if workers are a little slower
-  a backlog of 36,000 rows or more never ends, because workers get only stale messages
+  The last message is expected to wait up to 26m19s in the queue (p99).
+  15,886 deliveries start before the lease expires.
+  About 12,000 messages go stale, or 18,020 if workers are a little slower.
+  A backlog of 36,000 or more would never clear, because workers would only get stale messages.
 
 Queue leases with --no-window:
- LEASE  ROWS IN TIME  STALE MESSAGES  ALL SETTLED AFTER
-    1m           987             all              never
-    5m         5,212             all              never
-   10m        10,541             all              never
-   15m        15,886          12,000             33m20s  yours
-   20m        21,241           4,000             26m40s
-26m30s        28,209               0             23m20s  recommended
+ LEASE  START IN TIME  STALE MESSAGES  FINISHED AFTER
+    1m            987             all           never
+    5m          5,212             all           never
+   10m         10,541             all           never
+   15m         15,886          12,000          33m20s  yours
+   20m         21,241           4,000          26m40s
+26m30s         28,209               0          23m20s  recommended
 
-for 28,000 rows, 20 rows/s (slots ÷ run time), 20 slots, runs of 1s
+This is based on a backlog of 28,000 deliveries, 20 slots, an average run time of 1s and a throughput of 20/s (slots ÷ run time).
 `},
 		} {
 			if diff := cmp.Diff(test.want, b.succeeds(append([]string{"size"}, strings.Fields(test.args)...)...).out); diff != "" {
@@ -63,15 +63,15 @@ func TestSizeWithin(t *testing.T) {
 		b := setup(t, oneReceiver)
 		const mails = "--backlog 50000 --run 2s --within 30m "
 		for args, want := range map[string]string{
-			mails + "--arrivals 10":                                            "Use 87 slots to end within 30m.\n",
-			mails + "--workers 20":                                             "Use 64 slots to end within 30m.\n  With 20 slots: 50,000 rows are settled after about 1h23m29s",
-			mails + "--workers 20 --arrivals 10":                               "Use 87 slots to end within 30m.\n  With 20 slots: Rows arrive about as fast",
-			mails + "--workers 100":                                            "The slots are enough to end within 30m. That needs 64 slots.\n",
+			mails + "--arrivals 10":                                            "Use 87 slots to finish within 30m.\n",
+			mails + "--workers 20":                                             "Use 64 slots to finish within 30m.\n  With 20 slots, 50,000 deliveries finish in about 1h23m29s",
+			mails + "--workers 20 --arrivals 10":                               "Use 87 slots to finish within 30m.\n  With 20 slots, deliveries arrive at least as fast",
+			mails + "--workers 100":                                            "You have enough slots to finish within 30m. You need 64 slots.\n",
 			"--backlog 50000 --rate 10 --workers 20 --within 30m":              "Use 64 slots",
 			"--backlog 10 --run 1m --cv 0 --within 90s":                        "Use 10 slots",
-			"--backlog 100 --run 5m --within 20m --workers 50":                 "Allow more time: no number of slots ends within 20m",
-			"--backlog 5000000 --run 20ms --within 1m":                         "Check that the database and the queue are that fast.",
-			"--backlog 50000 --workers 20 --run 2s --lease 1h34m --arrivals 5": "50,000 rows is gone after about 2h46m",
+			"--backlog 100 --run 5m --within 20m --workers 50":                 "Allow more time: no number of slots can finish within 20m",
+			"--backlog 5000000 --run 20ms --within 1m":                         "Check that your database and your queue can handle",
+			"--backlog 50000 --workers 20 --run 2s --lease 1h34m --arrivals 5": "50,000 deliveries is gone in about 2h46m",
 			mails + "--no-window":                                              "With --no-window: Use a queue lease of 1770s (29m30s).\n",
 		} {
 			if out := b.succeeds(strings.Fields("size " + args)...).out; !strings.Contains(out, want) {
@@ -130,15 +130,58 @@ func TestSizeExitStatus(t *testing.T) {
 	})
 }
 
+// A check can fail although the forecast looks fine, so the answer has to give the reason.
+func TestSizeSaysWhyACheckFails(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		const few = "--backlog 20 --run 1m --slots 20 "
+		for _, test := range []struct {
+			args   string
+			status int
+			want   []string
+		}{
+			// A lognormal run with a CV of 1 takes over ten times the average in 0.073% of cases, and one of 20 in 1.5%.
+			{few + "--within 10m", 5, []string{"but not in 99% of cases", "slowest run", "lower --cv", "because finishing can take 10m58s"}},
+			{few + "--within 10m --cv 0.5", 0, []string{"You have enough slots to finish within 10m."}},
+			{few + "--within 11m30s", 5, []string{"(p99: 10m58s)", "without the 10% reserve", "because the slots don't leave the recommended reserve"}},
+			{"--backlog 50000 --run 2s --slots 60 --within 30m", 5, []string{"Use 64 slots", "(p99: 28m44s)", "without the 10% reserve"}},
+			{"--backlog 50000 --run 2s --slots 20 --within 30m --arrivals 10", 5, []string{"because the workers can't keep up"}},
+			{"--backlog 28000 --rate 20 --lease 15m", 5, []string{"because the queue lease is too short"}},
+			{"--backlog 28000 --rate 20 --lease 30m", 4, []string{"because less than 20% of the queue lease"}},
+		} {
+			got := b.run(strings.Fields("size --check " + test.args)...)
+			if got.status != test.status || strings.Contains(got.out, "The check fails") != (test.status != 0) {
+				t.Errorf("%s: want exit status %d, got %+v", test.args, test.status, got)
+			}
+			for _, want := range test.want {
+				if !strings.Contains(got.out, want) {
+					t.Errorf("%s: %q is missing in\n%s", test.args, want, got.out)
+				}
+			}
+		}
+	})
+}
+
 func TestSizePlot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		path := filepath.Join(b.folder, "lease.svg")
-		b.succeeds("size", "--backlog", "28000", "--rate", "20", "--lease", "15m", "--plot", path)
-		chart, err := os.ReadFile(path)
-		if err != nil || !strings.Contains(string(chart), "yours: 900s (15m)") || !strings.Contains(string(chart), "</svg>") {
-			t.Errorf("chart: %v, %.200s", err, chart)
+		path := filepath.Join(b.folder, "chart.svg")
+		for args, wants := range map[string][]string{
+			"--backlog 28000 --rate 20 --lease 15m":              {"Backlog over time", "Yours: 15m"},
+			"--backlog 28000 --slots 20 --run 1s --no-window":    {"Wait by number of slots", "Recommended: 26m30s"},
+			"--backlog 50000 --slots 20 --run 2s --within 30m":   {"Use 64 slots", "Slots needed", "Deadline", "Planned: 20", "Recommended: 64"},
+			"--outage 1h --arrivals 20 --run 500ms --slots 20":   {"Outage ends", "Time since the outage began (minutes)"},
+			"--live --lane mail --arrivals 5 --run 1s --slots 9": {"Lane mail: "},
+		} {
+			b.succeeds(append([]string{"size", "--plot", path}, strings.Fields(args)...)...)
+			chart, err := os.ReadFile(path)
+			for _, want := range append(wants, "</svg>") {
+				if err != nil || !strings.Contains(string(chart), want) {
+					t.Errorf("%s: the chart lacks %q: %v, %.200s", args, want, err, chart)
+				}
+			}
 		}
 	})
 }
@@ -149,15 +192,15 @@ func TestSizeLive(t *testing.T) {
 		b := setup(t, "receivers:\n- {key: a, event: '*', exec: ['true']}\n")
 		b.fire(10)
 		b.backend = "local:"
-		b.fails(1, []string{"too few ended runs"}, "size", "--live")
+		b.fails(1, []string{"too few finished runs"}, "size", "--live")
 		b.fire(200)
 		b.succeeds("relay", "--once")
 		b.succeeds("size", "--live", "--check")
 		large := []string{"size", "--live", "--backlog", "28000", "--rate", "20", "--check"}
 		out := b.succeeds(large...).out
 		for _, want := range []string{
-			"A queue lease of 300s (5m) is long enough", "lane default: 0 messages in the queue",
-			"the last 210 runs waited", "a: Use a Lease of ",
+			"A queue lease of 300s (5m) is long enough", "Lane default has 0 messages in its queue",
+			"the last 210 runs, the median wait", "a: Use a Lease of ",
 		} {
 			if !strings.Contains(out, want) {
 				t.Errorf("%q is missing in\n%s", want, out)
@@ -167,7 +210,7 @@ func TestSizeLive(t *testing.T) {
 		if err := b.openSQLite(waybill.NewRegistry()).Heartbeat(t.Context(), relay); err != nil {
 			t.Fatal(err)
 		}
-		if got := b.run(large...); got.status != 5 || !strings.Contains(got.out, "as a relay runs now: A queue lease of 300s (5m) is too short") {
+		if got := b.run(large...); got.status != 5 || !strings.Contains(got.out, "relays runs with --no-window: A queue lease of 300s (5m) is too short") {
 			t.Errorf("alongside a relay without a window: exit status %d, %s%s", got.status, got.out, got.err)
 		}
 	})
@@ -191,13 +234,13 @@ func TestSimulateText(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		want := `incident: 28,000 rows, 20 slots, runs of 1s, a queue lease of 15m, no window
+		want := `incident: 28,000 deliveries, 20 slots, runs of 1s, a queue lease of 15m, no window
 
-all rows settled after      23m23s
-stale messages              10,000 (predicted: 10,000)
-most messages in the queue  28,000
-longest wait in the queue   15m
-writes per row              3.36
+all deliveries finished after  23m23s
+stale messages                 10,000 (predicted: 10,000)
+most messages in the queue     28,000
+longest wait in the queue      15m
+database writes per delivery   3.36
 `
 		if diff := cmp.Diff(want, b.succeeds("simulate", "--scenario", "incident").out); diff != "" {
 			t.Errorf("simulate (-want +got):\n%s", diff)
@@ -215,9 +258,9 @@ func TestSimulatePlot(t *testing.T) {
 			status int
 			want   string
 		}{
-			{"--scenario incident", 0, "without the window: 28,000 rows after 23m23s. With the window: 28,000 rows"},
-			{"--scenario incident --backlog 40000 --stale-cost full", 5, "With the window: 40,000 rows"},
-			{"--backlog 1", 0, "time (seconds)"},
+			{"--scenario incident", 0, "Without the window, 28,000 deliveries finish in 23m23s. With the window, 28,000"},
+			{"--scenario incident --backlog 40000 --stale-cost full", 5, "With the window, 40,000 finish"},
+			{"--backlog 1", 0, "Time (seconds)"},
 			{"--backlog 0", 0, "</svg>"},
 		} {
 			got := b.run(append([]string{"simulate", "--plot", path}, strings.Fields(test.args)...)...)
@@ -239,7 +282,7 @@ func TestSimulateArrivals(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
 		b.fire(12)
-		if got := b.succeeds("simulate", "--arrivals-from", "store", "--lane", "mail").out; !strings.HasPrefix(got, "burst: 12 rows") {
+		if got := b.succeeds("simulate", "--arrivals-from", "store", "--lane", "mail").out; !strings.HasPrefix(got, "burst: 12 deliveries") {
 			t.Errorf("simulate with rows of the store:\n%s", got)
 		}
 		for i, test := range []struct{ text, want string }{

@@ -138,7 +138,8 @@ func (v *visit) followLinks(links []browser.Link) {
 			if err != nil {
 				v.Fatalf("%s has the link %q: %v", button.URL, found[1], err)
 			}
-			if _, loaded := pages[link.String()]; !loaded {
+			isDownload := strings.HasPrefix(link.String(), "data:image/svg+xml;") // the page itself contains it
+			if _, loaded := pages[link.String()]; !loaded && !isDownload {
 				further = append(further, link.String())
 			}
 		}

@@ -33,7 +33,7 @@ var (
 )
 
 // inDocs has the heights of the screenshots in docs/operate/dashboard.md. The flag -update writes them.
-var inDocs = map[string]int{"overview": 1280, "deliveries": 800, "delivery": 720, "receiver": 1200, "sizing-lane": 800}
+var inDocs = map[string]int{"overview": 1280, "deliveries": 800, "delivery": 720, "receiver": 1200, "sizing-lane": 880}
 
 func save(t *testing.T, path string, page *browser.Page) {
 	t.Helper()
@@ -210,7 +210,7 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"prune", busy, "prune?older_than=30m"},
 		{"pause", busy, "pause?receiver=crm.notify"},
 		{"sizing", busy, "sizing"},
-		{"sizing-lane", busy, "sizing/mail"},
+		{"sizing-lane", busy, "sizing/mail?question=burst&backlog=30000&arrivals=2"},
 		{"limits", limited, "limits"},
 		{"schedules", limited, "schedules"},
 		{"batches", batches, "batches"},

@@ -115,17 +115,20 @@ paths:
   /api/sizing/{lane}:
     parameters: [{name: lane, in: path, required: true, schema: {type: string}}]
     get:
-      summary: One lane, and what a large backlog would need
+      summary: One lane, and what it would need in a scenario
       parameters:
-        - {name: backlog, in: query, description: rows, schema: {type: number}}
+        - {name: question, in: query, description: "the preset for the values that you leave out: today, burst (the default), outage or growth", schema: {type: string}}
+        - {name: backlog, in: query, description: deliveries that are already waiting, schema: {type: number}}
         - {name: workers, in: query, description: slots of all workers; 0 calculates them, schema: {type: number}}
-        - {name: run, in: query, description: seconds of one run, schema: {type: number}}
-        - {name: within, in: query, description: seconds in which the backlog must end, schema: {type: number}}
-        - {name: arrivals, in: query, description: rows per second that become due later, schema: {type: number}}
+        - {name: run, in: query, description: average run time in seconds, schema: {type: number}}
+        - {name: within, in: query, description: deadline for clearing the backlog in seconds, schema: {type: number}}
+        - {name: arrivals, in: query, description: new deliveries per second, schema: {type: number}}
+        - {name: growth, in: query, description: multiplies the arrivals, schema: {type: number}}
         - {name: rate_limit, in: query, description: runs that may start per second, schema: {type: number}}
-        - {name: outage, in: query, description: seconds for which nothing is delivered, schema: {type: number}}
-        - {name: p50, in: query, description: seconds of most runs; replaces run, schema: {type: number}}
-        - {name: p99, in: query, description: seconds of one run in 100, schema: {type: number}}
+        - {name: outage, in: query, description: seconds in which nothing is delivered, schema: {type: number}}
+        - {name: cv, in: query, description: standard deviation of the run time divided by its average, schema: {type: number}}
+        - {name: p50, in: query, description: median run time in seconds; replaces run, schema: {type: number}}
+        - {name: p99, in: query, description: p99 run time in seconds; replaces cv, schema: {type: number}}
         - {name: receiver_count, in: query, description: receivers of each worker, schema: {type: number}}
         - {name: processes, in: query, description: workers that share the slots, schema: {type: number}}
         - {name: no_window, in: query, description: also show the lease without a window, schema: {type: boolean}}

@@ -70,9 +70,9 @@ func scale(d time.Duration, by float64) time.Duration {
 func many(n int, each float64) int { return int(math.Round(float64(n) * each)) }
 
 func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
-	open := plot.Line{Name: "not settled", Color: plot.Blue}
-	queued := plot.Line{Name: "in the queue", Color: plot.Blue}
-	stale := plot.Line{Name: "stale so far", Color: plot.Red}
+	open := plot.Line{Name: "Unfinished", Color: plot.Blue}
+	queued := plot.Line{Name: "In the queue", Color: plot.Blue}
+	stale := plot.Line{Name: "Stale so far", Color: plot.Red}
 	most := 0
 	for _, sample := range b.Samples {
 		add := func(line *plot.Line, n int) {
@@ -84,37 +84,38 @@ func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
 		most = max(most, sample.Queued, sample.StaleMessages)
 	}
 	b.Text = b.describe(last)
-	end := "end: "
+	end := "Finished: "
 	if b.End != sizing.EndSettled {
-		end = "stopped: "
+		end = "Stopped: "
 	}
 	chart := plot.Chart{
-		Title: "A simulated burst", Subtitle: b.Text, XLabel: "seconds after the burst", XMax: plot.Limit(last.At, 5),
+		Title: "A simulated burst with --no-window", Subtitle: b.Text,
+		XLabel: "Time since the burst (seconds)", XMax: plot.Limit(last.At, 5),
 		Panels: []plot.Panel{
-			{Label: "Rows", Max: plot.Limit(float64(load.Backlog), 5), Lines: []plot.Line{open}},
+			{Label: "Deliveries", Max: plot.Limit(float64(load.Backlog), 5), Lines: []plot.Line{open}},
 			{Label: "Messages", Max: plot.Limit(float64(most), 5), Lines: []plot.Line{queued, stale}},
 		},
 		Marks: []plot.Mark{{X: last.At, Color: plot.Black, Label: end + advice.Short(last.At)}},
 	}
 	if lease := load.Lease.Seconds(); lease < last.At {
 		chart.Marks = append(chart.Marks, plot.Mark{
-			X: lease, Color: plot.Red, Label: "leases expire: " + advice.Short(lease),
+			X: lease, Color: plot.Red, Label: "Leases expire: " + advice.Short(lease),
 		})
 	}
 	b.Chart = inline(chart)
 }
 
 func (b *Burst) describe(last sizing.Sample) string {
-	settled := words.Count(last.Settled, "row is", "rows are") + " settled"
-	stale := "no message is stale"
+	finished := words.Count(last.Settled, "delivery has", "deliveries have") + " finished"
+	stale := "no message goes stale"
 	if last.StaleMessages > 0 {
-		stale = advice.Count(last.StaleMessages) + " messages are stale"
+		stale = advice.Count(last.StaleMessages) + " messages go stale"
 	}
 	switch b.End {
 	case sizing.EndSettled:
-		return fmt.Sprintf("All rows are settled after %s, and %s.", advice.Short(last.At), stale)
+		return fmt.Sprintf("All deliveries finish in %s, and %s.", advice.Short(last.At), stale)
 	case sizing.EndCollapsed:
-		return fmt.Sprintf("It never ends: %s, and then workers get only stale messages.", settled)
+		return fmt.Sprintf("The backlog never clears: once %s, workers only get stale messages.", finished)
 	}
-	return fmt.Sprintf("The simulation ends after %s: %s, and %s.", advice.Short(last.At), settled, stale)
+	return fmt.Sprintf("The simulation stops after %s, when %s, and %s.", advice.Short(last.At), finished, stale)
 }

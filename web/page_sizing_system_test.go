@@ -5,40 +5,121 @@ package web
 import (
 	"fmt"
 	"net/http/httptest"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/test/browser"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/store"
 )
+
+// openSizing opens the page of a lane that has 20 slots.
+func openSizing(t *testing.T, options browser.Options, query string) (tab *browser.Page, address string) {
+	t.Helper()
+	b := setupSizing(t)
+	if err := b.store.Heartbeat(t.Context(), store.Process{ID: "host:1:aa", Kind: "worker", Lanes: []string{"mail"}, Slots: 20}); err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(b.handler)
+	t.Cleanup(server.Close)
+	tab, address = browser.Start(t).NewPage(options), server.URL+"/sizing/mail"
+	tab.Open(address + query)
+	return tab, address
+}
 
 func TestSizingFollowsItsForm(t *testing.T) {
 	t.Parallel()
-	dashboard, err := New(Config{Store: setup(t).store, Who: Anyone})
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewServer(dashboard)
-	defer server.Close()
-	defer server.CloseClientConnections() // pages wait for changes
-	tab := browser.Start(t).NewPage(browser.Options{})
-	tab.Open(server.URL + "/sizing/crm?backlog=100000&run=0.3&workers=0&receiver_count=1")
-	for _, width := range []int{400, 1280} {
-		tab.Emulate(browser.Options{Width: width})
-		gap := tab.Eval(`document.querySelector("#advice").getBoundingClientRect().top -
-			Math.max(...[...document.querySelectorAll("#sliders *")].map(part => part.getBoundingClientRect().bottom))`)
-		if gap.(float64) < 12 {
-			t.Errorf("at %d px, the answer is %v px below the form", width, gap)
-		}
-	}
+	tab, _ := openSizing(t, browser.Options{}, "?backlog=100000&run=0.3&workers=0&receiver_count=1")
 	enter := func(selector, value string) {
 		tab.Eval(fmt.Sprintf(`{ const input = document.querySelector(%q); input.value = %q;
 			input.dispatchEvent(new Event("input", {bubbles: true})) }`, selector, value))
 	}
-	enter("#within", "1h")
-	enter("#rate_limit + input", "20") // the slider
-	tab.WaitFor("That needs 28/s and 10 slots.")
+	curve := func() any { return tab.Eval(`document.querySelector("#backlog-chart svg svg polyline").outerHTML`) }
+	enter("#within-slider", "3600")
+	tab.WaitFor("Use 10 slots to finish within 1h.")
+	before := curve()
+	enter("#workers-slider", "5")
+	tab.WaitFor("With 5 slots, 100,000 deliveries finish in about 1h40m")
+	tab.WaitFor("Planned: 5")
+	if curve() == before {
+		t.Error("the backlog's curve hasn't moved")
+	}
+
 	enter("#outage", "soon")
 	tab.WaitFor("outage=soon")
 	enter("#outage", "")
-	tab.Click("Relays have no window")
-	tab.WaitFor("seconds after the burst")
+	enter("#within", "1h30m")
+	tab.WaitFor("to finish within 1h30m.")
+	poll.Until(t, "the slider to follow its field", func() bool { return tab.Eval(`document.querySelector("#within-slider").value`) == "5400" })
+	tab.Click("More inputs")
+	tab.Click("Relays run with")
+	tab.WaitFor("Time since the burst")
+
+	// The address alone brings the scenario back.
+	const answer = `document.querySelector("#answer").innerText + document.querySelector("#notes pre").innerText`
+	want, address := tab.Eval(answer), tab.Eval("location.href").(string)
+	other := tab.NewPage(browser.Options{})
+	other.Open(address)
+	if got := other.Eval(answer); got != want {
+		t.Errorf("%s shows %q, want %q", address, got, want)
+	}
+	file := `atob(document.querySelector("a[download]").href.split(",")[1])`
+	if svg := other.Eval(file).(string); !strings.Contains(svg, "Lane mail: Use 7 slots to finish within 1h30m.") {
+		t.Errorf("the download is %.400s", svg)
+	}
+	for _, fault := range tab.Faults() {
+		if !strings.Contains(fault, "400") { // for the wrong input
+			t.Errorf("the browser complains: %s", fault)
+		}
+	}
+}
+
+func TestSizingWithoutJavaScript(t *testing.T) {
+	t.Parallel()
+	tab, _ := openSizing(t, browser.Options{NoScript: true, Width: 400}, "")
+	tab.Click("Growth")
+	tab.WaitFor("Use 34 slots to keep up with 30 deliveries/s.")
+	tab.Eval(`{ const input = document.querySelector("#growth"); input.focus(); input.select() }`)
+	tab.Type("5")
+	tab.Submit()
+	tab.WaitFor("Use 56 slots to keep up with 50 deliveries/s.")
+	tab.WaitFor("Recommended: 56")
+}
+
+// The flag -screenshots also saves these pages.
+func TestSizingChartsCanBeRead(t *testing.T) {
+	t.Parallel()
+	tab, address := openSizing(t, browser.Options{}, "")
+	for name, query := range map[string]string{
+		"today":  "question=today&arrivals=16",
+		"burst":  "question=burst&backlog=50000&run=2s&workers=40",
+		"outage": "question=outage&arrivals=20&run=500ms",
+		"growth": "question=growth",
+		"lease":  "backlog=28000&no_window=true&rate_limit=100",
+	} {
+		tab.Open(address + "?" + query)
+		for look, options := range map[string]browser.Options{
+			"": {Height: 1300}, "-dark": {Height: 1300, Dark: true},
+			"-phone": {Width: 400, Height: 2000}, "-phone-dark": {Width: 400, Height: 2000, Dark: true},
+		} {
+			tab.Emulate(options)
+			faults := tab.Eval(`[...document.querySelectorAll(".plot > svg")].filter(svg => svg.checkVisibility()).flatMap(svg => {
+				const frame = svg.getBoundingClientRect();
+				const texts = [...svg.querySelectorAll("text")].map(text => [text.textContent, text.getBoundingClientRect()]);
+				const meet = (a, b) => a !== b && a.left < b.right && b.left < a.right && a.top + 2 < b.bottom && b.top + 2 < a.bottom;
+				return texts.filter(([, box]) => box.height < 11 || box.left < frame.left - 1 || box.right > frame.right + 1 ||
+					texts.some(([, other]) => meet(box, other))).map(([text]) => text);
+			})`).([]any)
+			if len(faults) > 0 {
+				t.Errorf("%s%s: these labels are tiny, cut off or overlap: %q", name, look, faults)
+			}
+			for _, barrier := range tab.Barriers() {
+				t.Errorf("%s%s: %s", name, look, barrier)
+			}
+			if *screenshots != "" {
+				save(t, filepath.Join(*screenshots, "sizing-"+name+look+".webp"), tab)
+			}
+		}
+	}
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"encoding/json"
+	"html"
 	"math"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
@@ -70,11 +73,21 @@ func (b *sizingBundle) has(path string, texts ...string) string {
 	b.t.Helper()
 	page := b.get(http.StatusOK, path)
 	for _, text := range texts {
-		if !strings.Contains(page, text) {
+		if !strings.Contains(html.UnescapeString(page), text) {
 			b.t.Errorf("GET %s: %q is missing in\n%s", path, text, page)
 		}
 	}
 	return page
+}
+
+// figures returns the value and the note of each tile, by its label.
+func (b *sizingBundle) figures(path string) map[string]string {
+	b.t.Helper()
+	all := map[string]string{}
+	for _, tile := range regexp.MustCompile(`<div class="tile [a-z]*">(.*) <b>(.*)</b> (.*)</div>`).FindAllStringSubmatch(b.has(path), -1) {
+		all[tile[1]] = html.UnescapeString(tile[2] + " | " + tile[3])
+	}
+	return all
 }
 
 func TestSizingMeasured(t *testing.T) {
@@ -93,8 +106,8 @@ func TestSizingMeasured(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "15 min", ">long enough<", "200</td>")
-		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough", "the last 200 runs waited", `value="1"`,
-			"mail.receipt: Use a Lease of 30s and a Timeout of 30s.", "due again after up to 30s, instead of 5m")
+		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough", "the last 200 runs, the median wait", `name="run" value="1s"`,
+			"mail.receipt: Use a Lease of 30s and a Timeout of 30s.", "start again within 30s instead of 5m")
 		var lane Lane
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {
 			t.Fatal(err)
@@ -112,9 +125,9 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 		limit waybill.Limit
 		want  []string
 	}{ // 400 runs of 4 s have had 100 s
-		"no limit":    {waybill.Limit{}, []string{"Calculated for 10 slots: 192 rows are settled after about 1m4", "up to 2 of the 10 slots"}},
-		"rate":        {waybill.Limit{Rate: 1}, []string{"settled after about 5m", "Under a limit of 1/s, more than 6 slots"}},
-		"concurrency": {waybill.Limit{Concurrency: 2}, []string{"settled after about 11m", "Under a limit of 30/min"}},
+		"no limit":    {waybill.Limit{}, []string{"Forecast for 10 slots: 192 deliveries finish in about 1m4", "up to 2 of the 10 slots"}},
+		"rate":        {waybill.Limit{Rate: 1}, []string{"finish in about 5m", "With a limit of 1/s, more than 6 slots"}},
+		"concurrency": {waybill.Limit{Concurrency: 2}, []string{"finish in about 11m", "With a limit of 30/min"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -201,9 +214,12 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		saysFirst("/sizing")
-		measured, form, _ := strings.Cut(saysFirst("/sizing/default"), "<form class=\"sliders\"")
-		if wrong := regexp.MustCompile(`notice good|usually waits`).FindString(measured); wrong != "" {
+		measured, form, _ := strings.Cut(saysFirst("/sizing/default"), `<form id="scenario"`)
+		if wrong := regexp.MustCompile(`(notice|tile) good`).FindString(measured); wrong != "" {
 			t.Errorf("the page has %q:\n%s", wrong, measured)
+		}
+		if !strings.Contains(measured, `question=today" aria-current`) || !strings.Contains(measured, "running</div>") {
+			t.Errorf("the page doesn't start with today's load and slots:\n%s", measured)
 		}
 		if !regexp.MustCompile(`name="arrivals" value="0\.(49\d?|5|50\d)"`).MatchString(form) {
 			t.Errorf("the form does not start with about 0.5 arrivals per second:\n%s", form)
@@ -224,7 +240,7 @@ func TestSizingShowsTheWaitOfAMessageNotOfItsRow(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(7 * time.Second)
-		b.has("/sizing/mail", "the oldest message has waited 7s")
+		b.has("/sizing/mail", "The oldest message has waited 7s")
 	})
 }
 
@@ -233,12 +249,12 @@ func TestSizingWithoutRuns(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
 		b.has("/sizing", "not measured")
-		b.has("/sizing/mail", "0 runs of this lane have ended, and a measurement needs 30",
-			`min="0" max="50000" step="250" value="10000"`, `name="workers" value="20"`)
-		if page := b.has("/sizing/mail"); strings.Contains(page, "--no-window") {
+		b.has("/sizing/mail", "a measurement needs 30 runs, and this lane has finished 0 runs", "start with examples",
+			`min="0" max="40000" step="100" value="10000"`, `name="workers" value="20"`)
+		if page := b.has("/sizing/mail"); strings.Contains(page, "ith --no-window") {
 			t.Errorf("the page is about --no-window, although the lane has a window:\n%s", page)
 		}
-		b.has("/sizing/mail?no_window=true", "All rows are settled after", "With --no-window")
+		b.has("/sizing/mail?no_window=true", "All deliveries finish in", "With --no-window")
 	})
 }
 
@@ -248,19 +264,22 @@ func TestSizingSliders(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
 		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1&no_window=true", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
-			"15,886 rows start in time", "bridge size --backlog 28000 --slots 20 --run 1s --within 30m --receiver-count 1 --lease 15m --no-window")
+			"15,886 deliveries start before", "bridge size --backlog 28000 --slots 20 --run 1s --within 30m --receiver-count 1 --lease 15m --no-window")
 		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 			t.Errorf("the page has %q, which its policy forbids", inline)
 		}
-		style := b.get(http.StatusOK, "/static/charts.css")
+		style := b.get(http.StatusOK, "/static/sizing.css")
 		_, charts, _ := strings.Cut(page, "<main") // the mark has its own colours
 		for _, color := range regexp.MustCompile(`(fill|stroke)="#[0-9a-f]+"`).FindAllString(charts, -1) {
 			if !strings.Contains(style, "["+color+"]") {
-				t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
+				t.Errorf("%s of a chart is not in sizing.css, so it stays the same in the dark", color)
 			}
 		}
-		for _, query := range []string{"backlog=-1", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0&workers=0", "p50=1", "outage=1h", "rate_limit=-1", "processes=0", "no_window=2", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
+		for _, query := range []string{"backlog=-1", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0&workers=0", "p50=1", "outage=1h", "rate_limit=-1", "processes=0", "no_window=2", "question=why", "growth=0", "cv=-1", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
 			b.get(http.StatusBadRequest, "/sizing/mail?"+query)
+		}
+		if page := b.has("/sizing/mail?backlog=0&no_window=true"); regexp.MustCompile(`[", ]NaN`).MatchString(page) {
+			t.Errorf("the charts of an empty lane have NaN:\n%s", page)
 		}
 		b.get(http.StatusNotFound, "/sizing/crm")
 	})
@@ -279,19 +298,67 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 		}
 		b.has(path+"&workers=87", append(slices.Concat(want.Paragraphs()...),
 			"bridge size --backlog 50000 --arrivals 10 --slots 87 --run 2s --within 30m")...)
-		b.has(path, "Use 87 slots to end within 30m.", "With 20 slots: Rows arrive about as fast")
+		b.has(path, "Use 87 slots to finish within 30m.", "With 20 slots, deliveries arrive at least as fast")
 		b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
 		b.has("/sizing/mail?backlog=100&run=600", "Allow more time")
 		for query, want := range map[string][]string{ // TestPlannersQuestions of package cli has these commands
-			"backlog=0&within=0&arrivals=50":                              {"Use 56 slots for 50 arrivals/s.", "size --arrivals 50 --run 1s "},
+			"backlog=0&within=0&arrivals=50":                              {"Use 56 slots to keep up with 50 deliveries/s.", "size --arrivals 50 --run 1s "},
 			"backlog=200000&arrivals=20/s&within=6h":                      {"Use 33 slots", "up to 1h41m"},
 			"backlog=100000&p50=1s&p99=20s&within=1h":                     {"Use 38 slots", "size --backlog 100000 --p50 1s --p99 20s --within 1h"},
-			"backlog=1e5&run=0.3&rate_limit=20&within=1h":                 {"That needs 28/s", "--rate-limit 20 "},
-			"backlog=0&outage=1h&arrivals=20&run=0.5":                     {"Use 34 slots", "leaves 72,000 rows", "--outage 1h"},
+			"backlog=1e5&run=0.3&rate_limit=20&within=1h":                 {"You need 28/s", "--rate-limit 20 "},
+			"backlog=0&outage=1h&arrivals=20&run=0.5":                     {"Use 34 slots", "outage's 72,000 deliveries", "--outage 1h"},
 			"backlog=0&within=0&arrivals=50&receiver_count=3&processes=4": {"Use 64 slots", "--receiver-count 3 --processes 4"},
 		} {
 			b.has("/sizing/mail?workers=0&"+query, want...)
 		}
+	})
+}
+
+// 20 slots finish 40 runs of 500 ms per second, and half of that is left for the 72,000 deliveries of the outage.
+func TestSizingLeadsWithFigures(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		if err := b.store.Heartbeat(t.Context(), store.Process{ID: "host:2:bb", Kind: "worker", Lanes: []string{"mail"}, Slots: 20}); err != nil {
+			t.Fatal(err)
+		}
+		const path = "/sizing/mail?question=outage&arrivals=20&run=500ms"
+		want := map[string]string{
+			"Slots needed": "34 | 20 running", "Utilization": "50% | after the backlog",
+			"p50 wait": "30m | until a run starts", "p99 wait": "1h | until a run starts",
+			"Backlog gone in": "1h | p99: 1h1m", "Queue lease": "15m | long enough",
+		}
+		if diff := cmp.Diff(want, b.figures(path)); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
+		}
+		b.has(path+"&workers=25", ">Today: 20<", ">Planned: 25<", ">Recommended: 34<", ">Deadline<", ">Outage ends<", ">99% of cases<")
+	})
+}
+
+func TestSizingPresetsShowOnlyTheirInputs(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		for query, want := range map[string]string{
+			"question=today":                "workers arrivals run",
+			"question=burst":                "workers backlog within arrivals run",
+			"question=outage":               "workers outage within arrivals run",
+			"question=growth":               "workers growth arrivals run",
+			"question=today&rate_limit=5":   "workers arrivals run rate_limit",
+			"backlog=5&outage=1&arrivals=1": "workers backlog outage within arrivals run",
+		} {
+			shown, folded, _ := strings.Cut(b.has("/sizing/mail?"+query), "<details>")
+			var got []string
+			for _, input := range regexp.MustCompile(`type="text" id="(\w+)"`).FindAllStringSubmatch(shown, -1) {
+				got = append(got, input[1])
+			}
+			if strings.Join(got, " ") != want || len(got)+strings.Count(folded, `type="text"`) != len(sliders) {
+				t.Errorf("%s shows %v, want %s and the others folded away", query, got, want)
+			}
+		}
+		b.has("/sizing/mail?p99=20s", "<details open>")
+		b.has("/sizing/mail?question=growth&arrivals=0.1", "--arrivals 0.3 ")
+		b.has("/api/sizing/mail", `"backlog":10000`, `"within_seconds":1800`, `"samples":[`)
 	})
 }
 
@@ -362,7 +429,7 @@ func TestSizingOfOtherPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")
-		b.has("/sizing/mail", "The queue lease is 600s (10m)", "1 more rows due", `name="workers" value="7"`)
+		b.has("/sizing/mail", "The queue lease is 600s (10m)", "1 more delivery is due", `name="workers" value="7"`)
 		b.get(http.StatusNotFound, "/sizing/male")
 	})
 }

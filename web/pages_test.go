@@ -112,6 +112,9 @@ func TestLinks(t *testing.T) {
 			if page.Fragment = ""; seen[page.String()] {
 				continue
 			}
+			if strings.HasPrefix(page.String(), "data:image/svg+xml;") { // a download that the page itself contains
+				continue
+			}
 			seen[page.String()] = true
 			below, found := strings.CutPrefix(page.String(), "/waybill/")
 			if strings.HasSuffix(below, "/attempt") || isAction(below) { // only with the fields of a form

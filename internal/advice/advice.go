@@ -1,5 +1,8 @@
 // Package advice says in words and as a chart what package sizing calculates. The command size
 // and the dashboard show it.
+//
+// The API of package web names Report and Lane, so their exported fields and methods stay forever. Add a function
+// instead of a method.
 package advice
 
 import (
@@ -20,6 +23,7 @@ type Question struct {
 	Outage   time.Duration // the arrivals of this time join the backlog, and all other times count from its end
 	NoWindow bool          // the text also has the lease for relays without a window
 	Live     *Lane         // nil if the load was not measured
+	Running  int           // the slots that the lane has today, which figures and charts compare with; 0 is unknown
 
 	receivers []Receiver
 }
@@ -68,8 +72,8 @@ type Lane struct {
 }
 
 // ErrIdle is returned if only a faster rate than the measured one could make a lease long enough.
-var ErrIdle = errors.New("workers have kept up, so their rate is unknown: " +
-	"measure while rows wait, or give --rate")
+var ErrIdle = errors.New("the workers have always kept up, so their top speed is unknown: " +
+	"measure again while there is a backlog, or pass --rate")
 
 // New calculates the advice.
 func New(q Question) (*Report, error) {
@@ -165,6 +169,9 @@ func (r *Report) TooFewSlots() bool {
 	}
 	return r.endless || r.Slots == 0 || r.AllSlots() < r.Slots || r.RateNeeded > 0
 }
+
+// onlyLacksReserve reports whether the forecast meets the deadline, although TooFewSlots is true.
+func (r *Report) onlyLacksReserve() bool { return r.TooFewSlots() && r.LatestEnd <= r.Within }
 
 // Endless reports whether rows arrive at least as fast as they are settled.
 func (r *Report) Endless() bool { return r.endless }

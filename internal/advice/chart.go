@@ -9,8 +9,8 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
-// Chart returns a chart for leases of different lengths, with some hundred points. It shows the
-// number of stale messages, and the time until all rows are settled.
+// Chart compares queue leases of different lengths for relays without a window. It shows the number of stale
+// messages, and the time until all deliveries have finished.
 func (r *Report) Chart(points int) (chart plot.Chart, err error) {
 	if r.endless { // draw the backlog alone
 		alone, _ := sizing.Size(r.Load) // it has accepted this load
@@ -18,8 +18,8 @@ func (r *Report) Chart(points int) (chart plot.Chart, err error) {
 	}
 	most := plot.Limit(1.15*max(r.Lease, min(r.Judged, 3*r.Lease)), 10)
 	rows := float64(r.Load.Backlog)
-	finish := plot.Line{Name: "all settled", Color: plot.Red}
-	stale := plot.Line{Name: "stale messages", Color: plot.Red}
+	finish := plot.Line{Name: "All finished after", Color: plot.Red}
+	stale := plot.Line{Name: "Stale messages", Color: plot.Red}
 	for i := range points {
 		lease := most * float64(i+1) / float64(points)
 		load := r.Load
@@ -36,22 +36,22 @@ func (r *Report) Chart(points int) (chart plot.Chart, err error) {
 		stale.Points = append(stale.Points, plot.Point{X: lease, Y: messages})
 	}
 	wait := plot.Line{
-		Name: "wait of the last row", Color: plot.Blue, Points: []plot.Point{{X: 0, Y: r.Wait}, {X: most, Y: r.Wait}},
+		Name: "Longest wait", Color: plot.Blue, Points: []plot.Point{{X: 0, Y: r.Wait}, {X: most, Y: r.Wait}},
 	}
 	chart = plot.Chart{
-		Title:    fmt.Sprintf("A queue lease for %s rows at %s per second", plot.Number(rows), plot.Number(r.Load.Drain)),
-		Subtitle: fmt.Sprintf("Recommended: %s. The last row waits at most %s.", Length(r.Lease), Short(r.Wait)),
-		XLabel:   "queue lease (seconds)",
+		Title:    "Queue leases with --no-window",
+		Subtitle: fmt.Sprintf("The lease has to cover the longest wait in the queue, which is %s.", Short(r.Wait)),
+		XLabel:   "Queue lease (seconds)",
 		XMax:     most,
 		Panels: []plot.Panel{
 			{Label: "Seconds", Max: plot.Limit(2*r.Wait, 5), Lines: []plot.Line{wait, finish}},
 			{Label: "Messages", Max: plot.Limit(1.5*rows, 5), Lines: []plot.Line{stale}},
 		},
-		Marks: []plot.Mark{{X: r.Lease, Color: plot.Green, Label: "recommended: " + Length(r.Lease)}},
+		Marks: []plot.Mark{{X: r.Lease, Color: plot.Green, Label: "Recommended: " + Span(r.Lease)}},
 	}
 	if r.Judged != r.Lease {
 		chart.Marks = append(chart.Marks, plot.Mark{
-			X: min(r.Judged, most), Color: plot.Black, Label: "yours: " + Length(r.Judged),
+			X: min(r.Judged, most), Color: plot.Black, Label: "Yours: " + Span(r.Judged),
 		})
 	}
 	return chart, nil

@@ -53,8 +53,8 @@ func WindowChart(title string, s sizing.Simulation, without, with *Timeline) plo
 	}
 	panel := func(label string, value func(sizing.Sample) int) plot.Panel {
 		lines := []plot.Line{
-			{Name: "without the window", Color: plot.Red, Points: without.points(unit, value)},
-			{Name: "with the window", Color: plot.Blue, Points: with.points(unit, value)},
+			{Name: "Without the window", Color: plot.Red, Points: without.points(unit, value)},
+			{Name: "With the window", Color: plot.Blue, Points: with.points(unit, value)},
 		}
 		most := 5.0 // the smallest axis with whole numbers
 		for _, line := range lines {
@@ -66,19 +66,19 @@ func WindowChart(title string, s sizing.Simulation, without, with *Timeline) plo
 	}
 	chart := plot.Chart{
 		Title: title,
-		Subtitle: fmt.Sprintf("Settled without the window: %s rows after %s. With the window: %s rows after %s.",
+		Subtitle: fmt.Sprintf("Without the window, %s deliveries finish in %s. With the window, %s finish in %s.",
 			plot.Number(float64(without.last.Settled)), Short(without.last.At),
 			plot.Number(float64(with.last.Settled)), Short(with.last.At)),
-		XLabel: "time (" + unitName + ")",
+		XLabel: "Time (" + unitName + ")",
 		XMax:   plot.Limit(end/unit, 10),
 		Panels: []plot.Panel{
 			panel("Messages in the queue", func(s sizing.Sample) int { return s.Queued }),
 			panel("Stale messages that workers have refused", func(s sizing.Sample) int { return s.StaleMessages }),
-			panel("Settled rows", func(s sizing.Sample) int { return s.Settled }),
+			panel("Finished deliveries", func(s sizing.Sample) int { return s.Settled }),
 		},
 	}
 	if lease := s.Lease.Seconds(); lease < end {
-		chart.Marks = []plot.Mark{{X: lease / unit, Color: plot.Grey, Label: "queue lease: " + Span(lease)}}
+		chart.Marks = []plot.Mark{{X: lease / unit, Color: plot.Grey, Label: "Queue lease: " + Span(lease)}}
 	}
 	return chart
 }

@@ -19,7 +19,7 @@ func Measured(name string, m ops.Measurement, declared *waybill.Registry) Questi
 	live := &Lane{
 		Lane: name, Observed: sizing.Observe(m.Running), Limits: m.Limits, AtLimit: m.AtLimit, NoWindow: m.NoWindow,
 	}
-	q := Question{Load: live.Load, Live: live}
+	q := Question{Load: live.Load, Live: live, Running: m.Slots}
 	q.Load.Backlog, q.Load.Arrivals, q.Load.Lease = live.Queued+live.Due, live.Arrivals, m.Lease
 	if m.Slots > 0 && q.Load.Drain*q.Load.Run.Seconds() > 1.1*float64(m.Slots) { // workers have stopped since
 		q.Load.Drain, q.Load.Samples = 0, 0
@@ -94,15 +94,15 @@ func newReceiver(key string, runs []float64, declared *waybill.Receiver, recover
 
 func (r Receiver) lines() []string {
 	if r.Lease == 0 {
-		return []string{fmt.Sprintf("%s: Advice on its Lease and Timeout needs %d runs, and it has %d.",
+		return []string{fmt.Sprintf("%s: Waybill needs %d runs to recommend a Lease and a Timeout, and has seen %d.",
 			r.Receiver, enoughRuns, r.Runs)}
 	}
-	cost := "The runs of a killed worker are then due again after up to " + Span(r.Lease)
+	cost := "If a worker is killed, its runs then start again within " + Span(r.Lease)
 	if r.Declared > 0 && r.Declared != r.Lease {
-		cost += ", instead of " + Span(r.Declared)
+		cost += " instead of " + Span(r.Declared)
 	}
 	if r.recoversQuickly {
-		cost = "A killed worker's runs restart within seconds anyway, and a long lease survives a failover of the database"
+		cost = "A killed worker's runs restart within seconds anyway, and a long lease survives a database failover"
 	}
 	return []string{
 		fmt.Sprintf("%s: Use a Lease of %s and a Timeout of %s.", r.Receiver, Span(r.Lease), Span(r.Timeout)),

@@ -48,35 +48,35 @@ func TestAdviceForARunningLane(t *testing.T) {
 	}{
 		"the window holds a backlog back": {
 			lane: steady(100*ms, 10*time.Second, 2*time.Second), change: burst, verdict: LongEnough,
-			want: []string{"50,000 rows are settled after about 1h23m", "(measured on"}, lacks: []string{"runs now"},
+			want: []string{"50,000 deliveries finish in about 1h23m", "(measured on"}, lacks: []string{"--no-window"},
 		},
 		"due rows count without a window": {
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
 			change: func(m *ops.Measurement) { burst(m); m.NoWindow = true }, verdict: TooShort,
-			want: []string{"as a relay runs now: A queue lease of 300s (5m) is too short"},
+			want: []string{"relays runs with --no-window: A queue lease of 300s (5m) is too short"},
 		},
 		"a slow queue is no lack of slots": {
 			lane: steady(100*ms, 4500*ms, 100*ms), verdict: LongEnough,
-			want:  []string{"The slots are enough for 10", "200 rows/s (slots ÷ run time)"},
-			lacks: []string{"never end", "1.1s", "--no-window"},
+			want:  []string{"You have enough slots to keep up with 10", "200/s (slots ÷ run time)"},
+			lacks: []string{"never clear", "1.1s", "--no-window"},
 		},
 		"a measured wait beats the calculated one": {
 			lane:   steady(100*ms, 4500*ms, 100*ms),
 			change: func(m *ops.Measurement) { m.NoWindow, m.Lease = true, 5*time.Second }, verdict: Tight,
-			want: []string{"Messages have waited 4.5s"}, lacks: []string{"By calculation"},
+			want: []string{"Messages have waited 4.5s"}, lacks: []string{"is expected to"},
 		},
 		"full slots": {
 			lane: steady(100*ms, time.Second, 1950*ms), verdict: LongEnough,
-			want: []string{"Use 22 slots", "Less than a tenth", "mail: Use a Lease"},
+			want: []string{"Use 22 slots", "Less than 10%", "mail: Use a Lease"},
 		},
 		"a plan for idle workers counts their arrivals": {
 			lane: steady(100*ms, ms, 2*time.Second), change: backlog, within: 30 * time.Minute, verdict: LongEnough,
-			want: []string{"Use 85 slots", "arrivals/s"},
+			want: []string{"Use 85 slots", "arrivals of 10"},
 		},
 		"workers were added": {
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
 			change: func(m *ops.Measurement) { burst(m); m.Slots, m.SlotsSince = 80, m.Now },
-			within: 30 * time.Minute, verdict: LongEnough, want: []string{"The slots are enough", "needs 62 slots"},
+			within: 30 * time.Minute, verdict: LongEnough, want: []string{"You have enough slots", "need 62 slots"},
 		},
 		"a plan does not rely on spare slots that were in use": { // 61 must run
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
@@ -89,12 +89,12 @@ func TestAdviceForARunningLane(t *testing.T) {
 		},
 		"all workers were stopped": {
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
-			change: func(m *ops.Measurement) { burst(m); m.Slots = 0 }, verdict: LongEnough, want: []string{"No worker runs"},
+			change: func(m *ops.Measurement) { burst(m); m.Slots = 0 }, verdict: LongEnough, want: []string{"No worker is running"},
 		},
 		"the slots of stopped workers that had kept up come from the run time": {
 			lane:   steady(100*ms, ms, 2*time.Second),
 			change: func(m *ops.Measurement) { m.Slots = 0 }, verdict: LongEnough,
-			want: []string{"Use 23 slots for 10", "No worker runs", "slots ÷ run time"}, lacks: []string{"With "},
+			want: []string{"Use 23 slots to keep up with 10", "No worker is running", "slots ÷ run time"}, lacks: []string{"With "},
 		},
 		"each receiver has its own options": {
 			lane: steady(time.Minute, ms, time.Second), verdict: LongEnough,
@@ -105,8 +105,8 @@ func TestAdviceForARunningLane(t *testing.T) {
 			},
 			want: []string{
 				"mail: Use a Lease of 30s and a Timeout of 30s.", "report: Use a Lease of 2m and a Timeout of 12m.",
-				"The runs of a killed worker are then due again after up to 2m. The longest of 30 runs took 4m.",
-				"rare: Advice on its Lease and Timeout needs 30 runs, and it has 1.",
+				"If a worker is killed, its runs then start again within 2m. The longest of 30 runs took 4m.",
+				"rare: Waybill needs 30 runs to recommend a Lease and a Timeout, and has seen 1.",
 			},
 			lacks: []string{"bulk"},
 		},

@@ -59,7 +59,7 @@ func forRandomQuestions(t *testing.T, check func(q Question, r *Report) error) {
 		q := randomQuestion(seed)
 		if err := check(q, mustAnswer(t, q)); err != nil {
 			if failures++; failures <= 5 {
-				t.Errorf("%s --cv %v --rate %v: %v", q.Command(), q.Load.CV, q.Load.Drain, err)
+				t.Errorf("%s --rate %v: %v", q.Command(), q.Load.Drain, err)
 			}
 		}
 	}
@@ -211,7 +211,7 @@ func TestTheReserveDoesNotLengthenAForecast(t *testing.T) {
 
 func TestOnlyTheFirstLineRecommendsSlots(t *testing.T) {
 	t.Parallel()
-	recommends := regexp.MustCompile(`(Use|That needs) .*slot`)
+	recommends := regexp.MustCompile(`(Use|You need) .*slot`)
 	forRandomQuestions(t, func(q Question, _ *Report) error {
 		q.NoWindow, q.Load.Lease = true, time.Minute
 		r := mustAnswer(t, q)

@@ -56,7 +56,7 @@ func (r *Report) plan(load *sizing.Load) (err error) {
 		slots = r.UsefulSlots
 	}
 	if slots == 0 && q.Within != 0 {
-		return fmt.Errorf("%s: allow more time, or give a lower --cv if runs vary less", r.impossible())
+		return fmt.Errorf("%s: allow more time, or pass a lower --cv if your run times vary less", r.impossible())
 	}
 	if slots == 0 && load.Run > 0 && load.Backlog == 0 && load.Arrivals > 0 {
 		return fmt.Errorf("%g arrivals/s: %w: they need more than a billion slots", load.Arrivals, sizing.ErrInvalid)

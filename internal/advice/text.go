@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/sizing"
 )
@@ -23,7 +22,7 @@ func (r *Report) Paragraphs() [][]string {
 	}
 	switch live := r.question.Live; {
 	case live != nil && live.NoWindow:
-		without[0] = "With --no-window, as a relay runs now: " + r.Sentence()
+		without[0] = "One of your relays runs with --no-window: " + r.Sentence()
 		all = append(all, without)
 	case r.question.NoWindow:
 		all = append(all, without)
@@ -51,7 +50,7 @@ func (r *Report) Sentence() string {
 	case LongEnough:
 		return fmt.Sprintf("A queue lease of %s is long enough.", judged)
 	case Tight:
-		return fmt.Sprintf("A queue lease of %s is tight. Use %s to have a fifth of it in reserve.",
+		return fmt.Sprintf("A queue lease of %s is tight. Use %s to keep 20%% of it in reserve.",
 			judged, Length(math.Ceil(r.Wait/tightShare)))
 	}
 	if r.WorkersNeeded > 0 && r.AllSlots() > r.advised() { // or else the first line has the slots to use
@@ -65,16 +64,18 @@ func (r *Report) Reason() string {
 	if r.measured {
 		return fmt.Sprintf("Messages have waited %s in the queue.", Short(r.Wait))
 	}
-	return fmt.Sprintf("By calculation, the last message waits at most %s in %g of 100 cases.",
-		Short(r.Wait), 100*r.Load.Confidence)
+	return fmt.Sprintf("The last message is expected to wait up to %s in the queue (%s).", Short(r.Wait), r.percentile())
 }
 
 // Effects returns what happens with the judged lease.
 func (r *Report) Effects() []string {
-	effects := []string{words.Count(r.MaxBacklog, "row starts", "rows start") + " in time", staleText(r.Prediction, r.AtLowDrain)}
+	effects := []string{
+		words.Count(r.MaxBacklog, "delivery starts", "deliveries start") + " before the lease expires.",
+		staleText(r.Prediction, r.AtLowDrain),
+	}
 	if r.CollapseFrom > 0 && r.CollapseFrom < 2*r.Load.Backlog { // a larger one is unlikely
-		effects = append(effects, fmt.Sprintf("a backlog of %s rows or more never ends, "+
-			"because workers get only stale messages", Count(r.CollapseFrom)))
+		effects = append(effects, fmt.Sprintf("A backlog of %s or more would never clear, "+
+			"because workers would only get stale messages.", Count(r.CollapseFrom)))
 	}
 	return effects
 }
@@ -82,65 +83,65 @@ func (r *Report) Effects() []string {
 func staleText(full, low sizing.Prediction) string {
 	switch {
 	case !full.Converges:
-		return "the backlog never ends"
+		return "The backlog never clears."
 	case full.StaleMessages == 0 && low.StaleMessages == 0:
-		return "no message is stale"
+		return "No message goes stale."
 	case !low.Converges:
-		return fmt.Sprintf("about %s messages are stale, and the backlog never ends if workers are a little slower",
+		return fmt.Sprintf("About %s messages go stale, and the backlog never clears if workers are a little slower.",
 			Count(full.StaleMessages))
 	}
-	return fmt.Sprintf("about %s messages are stale, and %s if workers are a little slower",
+	return fmt.Sprintf("About %s messages go stale, or %s if workers are a little slower.",
 		Count(full.StaleMessages), Count(low.StaleMessages))
 }
 
-// Input lists the values of the load.
+// Input returns a sentence with the values that the answer is based on.
 func (r *Report) Input() string {
 	load := r.Load
-	rate := plot.Number(load.Drain) + " rows/s"
-	if load.Samples > 0 {
+	rate := "a throughput of " + rateText(load.Drain)
+	switch {
+	case load.RateLimit > 0:
+		rate = "a rate limit of " + rateText(load.RateLimit)
+	case load.Samples > 0:
 		rate += fmt.Sprintf(" (measured on %s runs)", Count(load.Samples))
-	} else if r.question.Load.Drain == 0 || r.question.Load.Samples > 0 {
+	case r.question.Load.Drain == 0 || r.question.Load.Samples > 0:
 		rate += " (slots ÷ run time)"
 	}
-	parts := []string{words.Count(load.Backlog, "row", "rows"), rate}
-	if load.RateLimit > 0 {
-		parts[1] = "a limit of " + rateText(load.RateLimit)
+	var parts []string
+	add := func(applies bool, part string) {
+		if applies {
+			parts = append(parts, part)
+		}
 	}
-	if load.Backlog == 0 {
-		parts = parts[1:]
+	add(load.Backlog > 0, "a backlog of "+words.Count(load.Backlog, "delivery", "deliveries"))
+	add(r.question.Load.Arrivals > 0, "arrivals of "+rateText(r.question.Load.Arrivals))
+	add(load.Workers > 0, slotsText(r.AllSlots()))
+	add(load.Run > 0, "an average run time of "+Short(load.Run.Seconds()))
+	if len(parts) > 0 {
+		rate = strings.Join(parts, ", ") + " and " + rate
 	}
-	if load.Workers > 0 {
-		parts = append(parts, slotsText(r.AllSlots()))
-	}
-	if load.Run > 0 {
-		parts = append(parts, "runs of "+Short(load.Run.Seconds()))
-	}
-	if r.question.Load.Arrivals > 0 {
-		parts = append(parts, r.arrivals())
-	}
-	return strings.Join(parts, ", ")
+	return "This is based on " + rate + "."
 }
 
 // Lines returns the measurements.
 func (l *Lane) Lines() []string {
-	lines := []string{
-		fmt.Sprintf("lane %s: %s messages in the queue, %s more rows due", l.Lane, Count(l.Queued), Count(l.Due)),
+	waiting := fmt.Sprintf("Lane %s has %s in its queue, and %s due", l.Lane,
+		words.Count(l.Queued, "message", "messages"), words.Count(l.Due, "more delivery is", "more deliveries are"))
+	if l.Limits != "" {
+		waiting += ", not counting those that wait for order or limits"
 	}
+	lines := []string{waiting + "."}
 	if l.Runs > 0 {
-		lines = append(lines, fmt.Sprintf("the last %s runs waited %s in the queue (median), and 1 in 100 longer than %s",
-			Count(l.Runs), Short(l.WaitP50), Short(l.WaitP99)))
+		lines = append(lines, fmt.Sprintf("Over the last %s, the median wait in the queue was %s (p99: %s).",
+			words.Count(l.Runs, "run", "runs"), Short(l.WaitP50), Short(l.WaitP99)))
 	}
 	if l.OldestWait > 0 {
-		lines = append(lines, fmt.Sprintf("the oldest message has waited %s in the queue", Short(l.OldestWait)))
+		lines = append(lines, fmt.Sprintf("The oldest message has waited %s in the queue.", Short(l.OldestWait)))
 	}
 	if l.Quiet > time.Minute.Seconds() {
-		lines = append(lines, fmt.Sprintf("no run has begun or ended for %s: check the workers", Short(l.Quiet)))
-	}
-	if l.Limits != "" {
-		lines[0] += ", apart from those that wait for order or limits"
+		lines = append(lines, fmt.Sprintf("No run has started or finished for %s, so check the workers.", Short(l.Quiet)))
 	}
 	if l.LowerBound {
-		lines = append(lines, "workers have kept up, so they may be faster than the measured rate")
+		lines = append(lines, "The workers have always kept up, so they may be faster than the measured throughput.")
 	}
 	return lines
 }

@@ -18,11 +18,13 @@ func (r *Report) answer() []string {
 	q, advice, lines := r.question, r.advice(), r.outcome()
 	switch {
 	case r.RateNeeded > 0:
-		lines[0] = fmt.Sprintf("With %s at %s: %s", slotsText(r.AllSlots()), rateText(r.limit), lines[0])
+		lines[0] = fmt.Sprintf("With %s at %s, %s", slotsText(r.AllSlots()), rateText(r.limit), lines[0])
 	case q.Live != nil && r.AllSlots() > 0:
-		lines[0] = fmt.Sprintf("Calculated for %s: %s", slotsText(r.AllSlots()), lines[0])
+		lines[0] = fmt.Sprintf("Forecast for %s: %s", slotsText(r.AllSlots()), lines[0])
 	case advice != "" && r.advised() != r.AllSlots() && r.AllSlots() > 0:
-		lines[0] = fmt.Sprintf("With %s: %s", slotsText(r.AllSlots()), lines[0])
+		lines[0] = fmt.Sprintf("With %s, %s", slotsText(r.AllSlots()), lines[0])
+	default:
+		lines[0] = capitalized(lines[0])
 	}
 	if advice != "" {
 		lines = slices.Insert(lines, 0, advice)
@@ -32,84 +34,125 @@ func (r *Report) answer() []string {
 			lines = append(lines, fmt.Sprintf(format, values...))
 		}
 	}
+	add(r.onlyLacksReserve() && r.Load.Samples == 0,
+		"That meets the deadline, but without the 10%% reserve that Waybill recommends in case runs get slower.")
 	add(r.partial, "That leaves out the deliveries that wait for order or limits.")
-	add(q.Live != nil && q.Load.Workers == 0, "No worker runs now.")
+	add(q.Live != nil && q.Load.Workers == 0, "No worker is running right now.")
 	margin := r.Slots - r.UsualSlots
 	add(r.UsualSlots > 0 && margin > 0 && (q.P99 > 0 || margin > r.Slots/10),
-		"That includes a margin of %s for slow runs: the usual case needs %s.", slotsText(margin), Count(r.UsualSlots))
-	add(r.UsualSlots > 0 && r.Slots == 0, "More slots lower the risk, but the slowest run alone can take too long.")
+		"The recommendation includes %s for slow runs. A typical case only needs %s.",
+		slotsText(margin), Count(r.UsualSlots))
+	slowRun := r.UsualSlots > 0 && r.Slots == 0 && !r.onlyLacksReserve()
+	add(slowRun, "More slots can't remove that risk, because the slowest run alone can take too long.")
+	add(slowRun && q.P99 == 0 && q.Live == nil,
+		"This assumes that run times vary widely (--cv %s). If yours vary less, pass a lower --cv, or --p99.",
+		plot.Number(r.Load.CV))
 	if r.Spread != nil {
-		add(true, "If many runs take between %s and %s, the average is about %s: %s",
+		add(true, "If many runs take between %s and %s, the average is about %s, and %s",
 			Span(q.P50.Seconds()), Span(q.P99.Seconds()), Short(r.Spread.Run), r.Spread.text)
 	}
 	add(r.UsefulSlots > 0 && (r.RateNeeded > 0 || r.Load.Backlog > 0) && (q.Load.RateLimit > 0 || r.RateNeeded > 0),
-		"Under a limit of %s, more than %s cannot help.", rateText(r.limit), slotsText(r.UsefulSlots))
+		"%s", r.limitText())
 	add(r.FreeSlots > 0, "Workers keep up to %d of the %s free for their other receivers.",
 		r.FreeSlots, slotsText(r.AllSlots()))
 	add(q.Receivers == 0 && q.Live == nil && r.AllSlots() > 0,
-		"With several receivers, a worker keeps up to 2 slots free: give --receiver-count.")
-	add(r.rate() > fastDrain && r.Load.Samples == 0, "Check that the database and the queue are that fast.")
+		"If your workers run several receivers, pass --receiver-count, because each worker then keeps up to 2 slots free.")
+	add(r.rate() > fastDrain && r.Load.Samples == 0, "Check that your database and your queue can handle that throughput.")
 	return lines
 }
 
 // advice returns the slots or the rate to use, or "" if the question has no goal.
 func (r *Report) advice() string {
-	goal, slots := "to end within "+Span(r.Within), slotsText(r.advised())
+	goal, slots := "to finish within "+Span(r.Within), slotsText(r.advised())
 	switch {
 	case r.Within == 0 && r.Slots == 0:
 		return ""
 	case r.Within == 0:
-		goal = "for " + r.arrivals()
+		goal = "to keep up with " + r.arrivals()
 	case r.advised() == 0:
 		return "Allow more time: " + r.impossible() + "."
 	case r.question.Outage > 0:
-		goal += " after the outage"
+		goal = "to catch up within " + Span(r.Within) + " after the outage"
 	case r.Load.Backlog == 0 && r.question.Load.Arrivals > 0:
-		goal = "to settle each row within " + Span(r.Within)
+		goal = "to finish each delivery within " + Span(r.Within)
 	}
 	if r.Slots == 0 {
-		goal += " in the usual case"
+		goal += " in a typical case"
 	}
-	text := fmt.Sprintf("The slots are enough %s. That needs %s", goal, slots)
-	if r.RateNeeded > 0 {
-		text = fmt.Sprintf("%s is too slow %s. That needs %s and %s", rateText(r.limit), goal, rateText(r.RateNeeded), slots)
-	} else if r.AllSlots() <= r.advised() {
+	var text string
+	switch {
+	case r.RateNeeded > 0:
+		text = fmt.Sprintf("%s is too slow %s. You need %s and %s", rateText(r.limit), goal, rateText(r.RateNeeded), slots)
+	case r.AllSlots() <= r.advised():
 		text = fmt.Sprintf("Use %s %s", slots, goal)
+	case r.Slots == 0 && r.onlyLacksReserve():
+		return fmt.Sprintf("You have enough slots %s.", goal)
+	case r.Slots == 0:
+		return fmt.Sprintf("You have enough slots %s, but not in %.10g%% of cases.", goal, 100*r.Load.Confidence)
+	default:
+		text = fmt.Sprintf("You have enough slots %s. You need %s", goal, slots)
 	}
 	if r.Spread != nil && r.Spread.Slots > r.advised() {
-		text += fmt.Sprintf(" if slow runs are rare, and %s if many take %s to %s",
+		text += fmt.Sprintf(" if slow runs are rare, or %s if many take %s to %s",
 			Count(r.Spread.Slots), Span(r.question.P50.Seconds()), Span(r.question.P99.Seconds()))
 	}
 	return text + "."
 }
 
-// outcome returns when the backlog ends, and how long arrivals wait.
+// outcome returns when the backlog is gone, and how long new deliveries wait. Its first sentence starts in lower case,
+// so that the caller can put a condition in front of it.
 func (r *Report) outcome() (lines []string) {
-	q, rows := r.question, Count(r.Load.Backlog)
-	latest := fmt.Sprintf("and in %.10g of 100 cases within %s.", 100*r.Load.Confidence, Short(r.LatestEnd))
+	q, backlog := r.question, words.Count(r.Load.Backlog, "delivery", "deliveries")
+	end := fmt.Sprintf("about %s (%s: %s)", Short(r.End), r.percentile(), Short(r.LatestEnd))
 	switch {
 	case r.endless:
-		return []string{"Rows arrive about as fast as workers settle them, or faster, so a backlog may never end."}
+		return []string{"deliveries arrive at least as fast as workers finish them, so a backlog never clears."}
 	case r.Load.Backlog == 0 && (q.Load.Arrivals == 0 || (r.partial && !r.Saturated)):
-		return []string{"No backlog waits for a slot."}
+		return []string{"no deliveries are waiting for a slot."}
 	case r.Load.Backlog == 0:
-		lines = append(lines, fmt.Sprintf("A row usually waits %s, and in %.10g of 100 cases at most %s.",
-			Short(r.UsualWait), 100*r.Load.Confidence, Short(r.LongWait)))
+		lines = append(lines, r.steadyWaits())
 	case q.Outage > 0:
-		lines = append(lines, fmt.Sprintf("The outage leaves %s rows, which are gone about %s after its end, %s",
-			rows, Short(r.End), latest), fmt.Sprintf("Rows that arrive until then wait up to %s.", Short(r.LongWait)))
+		lines = append(lines, fmt.Sprintf("catching up on the outage's %s takes %s.", backlog, end),
+			fmt.Sprintf("Deliveries wait up to %s until the lane has caught up.", Short(r.LongWait)))
 	case r.LongWait > 0:
-		lines = append(lines, fmt.Sprintf("The backlog of %s rows is gone after about %s, %s", rows, Short(r.End), latest),
-			fmt.Sprintf("New rows wait about %s behind the backlog, and up to %s. "+
-				"Give the backlog its own lane to avoid that.", Short(r.UsualWait), Short(r.LongWait)))
+		lines = append(lines, fmt.Sprintf("the backlog of %s is gone in %s.", backlog, end),
+			fmt.Sprintf("New deliveries wait behind it for about %s, and for up to %s. "+
+				"To avoid that, give the backlog its own lane.", Short(r.UsualWait), Short(r.LongWait)))
 	default:
-		lines = append(lines, fmt.Sprintf("%s settled after about %s, %s",
-			words.Count(r.Load.Backlog, "row is", "rows are"), Short(r.End), latest))
+		lines = append(lines, fmt.Sprintf("%s in %s.",
+			words.Count(r.Load.Backlog, "delivery finishes", "deliveries finish"), end))
 	}
 	if r.Saturated {
-		lines = append(lines, "Less than a tenth of the slots is in reserve, so slower runs can cause an endless backlog.")
+		lines = append(lines, "Less than 10% of the slots are in reserve, so slightly slower runs would build up a backlog.")
 	}
 	return lines
+}
+
+func (r *Report) limitText() string {
+	return fmt.Sprintf("With a limit of %s, more than %s won't help.", rateText(r.limit), slotsText(r.UsefulSlots))
+}
+
+func (r *Report) steadyWaits() string {
+	switch {
+	case r.LongWait == 0:
+		return "deliveries start right away."
+	case r.UsualWait == 0:
+		return fmt.Sprintf("most deliveries start right away, and the %s wait is %s.", r.percentile(), Short(r.LongWait))
+	}
+	return fmt.Sprintf("the median wait is %s, and the %s wait is %s.",
+		Short(r.UsualWait), r.percentile(), Short(r.LongWait))
+}
+
+// Shortfall explains why TooFewSlots is true, as the end of a sentence.
+func Shortfall(r *Report) string {
+	switch {
+	case r.endless:
+		return "the workers can't keep up"
+	case r.Within == 0 || r.onlyLacksReserve():
+		return "the slots don't leave the recommended reserve"
+	}
+	return fmt.Sprintf("finishing can take %s (%s), and the deadline is %s",
+		Short(r.LatestEnd), r.percentile(), Span(r.Within))
 }
 
 // Command returns the command that asks the question, unless that is about a running lane.
@@ -125,6 +168,7 @@ func (q *Question) Command() string {
 	add(load.Arrivals > 0, "arrivals", load.Arrivals)
 	add(load.Workers > 0, "slots", load.Workers)
 	add(q.P50 == 0, "run", load.Run)
+	add(q.P99 == 0 && load.CV != 1, "cv", load.CV)
 	add(q.P50 > 0, "p50", q.P50)
 	add(q.P99 > 0, "p99", q.P99)
 	add(load.RateLimit > 0, "rate-limit", load.RateLimit)
@@ -140,14 +184,24 @@ func (q *Question) Command() string {
 }
 
 func (r *Report) impossible() string {
-	return fmt.Sprintf("no number of slots ends within %s, because the slowest run usually takes longer", Span(r.Within))
+	return fmt.Sprintf("no number of slots can finish within %s, because the slowest run usually takes longer",
+		Span(r.Within))
 }
 
 func (r *Report) rate() float64 { return min(r.Load.Drain, cmp.Or(r.limit, r.Load.Drain)) }
 
 func (r *Report) arrivals() string {
-	return strings.Replace(rateText(r.question.Load.Arrivals), "/", " arrivals/", 1)
+	number, unit, _ := strings.Cut(rateText(r.question.Load.Arrivals), "/")
+	if number == "1" {
+		return "1 delivery/" + unit
+	}
+	return number + " deliveries/" + unit
 }
+
+// percentile names the confidence, as in p99.
+func (r *Report) percentile() string { return fmt.Sprintf("p%.10g", 100*r.Load.Confidence) }
+
+func capitalized(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
 
 func slotsText(slots int) string { return words.Count(slots, "slot", "slots") }
 

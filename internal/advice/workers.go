@@ -33,10 +33,10 @@ func (w Workers) Apply(slots int, run time.Duration, cv float64) (int, time.Dura
 		return 0, 0, 0, fmt.Errorf("%d processes: %w", w.Processes, sizing.ErrInvalid)
 	case w.P50 == 0 && w.P99 == 0:
 	case w.P50 < 0 || w.P99 < w.P50 || (w.P50 == 0 && w.P99 < run):
-		return 0, 0, 0, fmt.Errorf("p99 %s: %w: one run in 100 must take at least as long as the usual run of %s",
+		return 0, 0, 0, fmt.Errorf("p99 %s: %w: it must be at least the typical run time of %s",
 			w.P99, sizing.ErrInvalid, cmp.Or(w.P50, run))
 	case w.P50 == 0 && run <= 0:
-		return 0, 0, 0, fmt.Errorf("p99 %s: %w: give --p50 or --run too", w.P99, sizing.ErrInvalid)
+		return 0, 0, 0, fmt.Errorf("p99 %s: %w: pass --p50 or --run too", w.P99, sizing.ErrInvalid)
 	case w.P50 > 0: // 99 runs take P50, and one takes P99
 		run = w.P50 + (w.P99-w.P50)/100
 		cv = float64(w.P99-run) / float64(run) / math.Sqrt(99)

@@ -1,0 +1,279 @@
+package web
+
+import (
+	"cmp"
+	"errors"
+	"html/template"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/sizing"
+)
+
+// Plan has the advice for a load that a user chooses.
+type Plan struct {
+	Backlog int            `json:"backlog"`
+	Workers int            `json:"workers"`
+	Run     float64        `json:"run_seconds"`
+	Advice  *advice.Report `json:"advice"`
+	Command string         `json:"command"` // that gives the same advice
+	Burst   *Burst         `json:"burst"`
+	Sliders []slider       `json:"-"`
+	Leases  template.HTML  `json:"-"` // a chart; empty if relays have a window
+}
+
+// scenario is the load that the URL of a lane's page describes. A preset supplies whatever the URL leaves out.
+type scenario struct {
+	Question string // the name of the preset
+	NoWindow bool
+	Unfolded bool // an input that is usually folded away has been changed
+
+	inputs []slider
+}
+
+// preset is one of the usual questions.
+type preset struct{ Name, Title string }
+
+var presets = []preset{{"today", "Today's load"}, {"burst", "Burst"}, {"outage", "Outage"}, {"growth", "Growth"}}
+
+var (
+	noWindowParam = param("no_window", parse.Bool)
+	questionParam = param("question", func(text string) (string, error) {
+		if !slices.ContainsFunc(presets, func(p preset) bool { return p.Name == text }) {
+			return "", errors.New("use today, burst, outage or growth")
+		}
+		return text, nil
+	})
+)
+
+func planParameters() []parameter {
+	all := []parameter{noWindowParam.orEmpty(), questionParam.orEmpty()}
+	for _, s := range sliders {
+		all = append(all, textParam(s.Name).orEmpty())
+	}
+	return all
+}
+
+// slider is an input of the form.
+type slider struct {
+	Name, Label, Unit string
+	Value, Max, Step  float64
+	Optional          bool    // it can be 0
+	typical           float64 // gives the range if the value is 0
+	folded            bool
+}
+
+// The units that an input can also be written in, as in 30m or 100/min.
+const (
+	inSeconds = "s"
+	perSecond = "per second"
+)
+
+// sliders have the largest values and the smallest steps. The first ones describe the load, and the rest are details.
+var sliders = []slider{
+	{Name: "workers", Label: "Slots", Max: 1e4, Step: 1, Optional: true},
+	{Name: "backlog", Label: "Backlog", Unit: "deliveries", Max: 1e6, Step: 1, Optional: true, typical: typicalBacklog},
+	{Name: "outage", Label: "Outage", Unit: inSeconds, Max: 1e6, Step: 0.001, Optional: true, typical: 3600},
+	{Name: "growth", Label: "Growth", Unit: "× today", Max: 1000, Step: 0.01},
+	{Name: "within", Label: "Deadline", Unit: inSeconds, Max: 1e7, Step: 0.001, Optional: true, typical: typicalWithin},
+	{Name: "arrivals", Label: "Arrivals", Unit: perSecond, Max: 1e5, Step: 0.001, Optional: true, typical: 20},
+	{Name: "run", Label: "Average run time", Unit: inSeconds, Max: 3600, Step: 0.001},
+	{Name: "rate_limit", Label: "Rate limit", Unit: perSecond, Max: 1e5, Step: 0.001, Optional: true, typical: 20},
+
+	{Name: "cv", Label: "Run time variation", Unit: "CV", Max: 100, Step: 0.01, Optional: true, typical: 1},
+	{Name: "p50", Label: "Median run time", Unit: inSeconds, Max: 3600, Step: 0.001, Optional: true, typical: 1},
+	{Name: "p99", Label: "p99 run time", Unit: inSeconds, Max: 86400, Step: 0.001, Optional: true, typical: 10},
+	{Name: "receiver_count", Label: "Receivers", Unit: "per worker", Max: 1e4, Step: 1},
+	{Name: "processes", Label: "Worker processes", Max: 1e4, Step: 1},
+}
+
+// Values for lanes without measurements.
+const (
+	typicalBacklog = 10_000
+	typicalWorkers = 20
+	typicalRun     = 1.0
+	typicalWithin  = 1800
+)
+
+const (
+	smallBacklog = 100 // deliveries; a burst is larger
+	briefBacklog = 10  // seconds of work, which a healthy lane often has waiting
+)
+
+// startValues returns the values of a preset for a lane, by the names of the sliders.
+func startValues(question string, measured advice.Question) map[string]float64 {
+	load := measured.Load
+	workers, run := float64(cmp.Or(load.Workers, typicalWorkers)), cmp.Or(roundTo(load.Run.Seconds(), 2), typicalRun)
+	backlog := roundTo(min(float64(load.Backlog), workers/run*24*3600), 2) // the model refuses very long waits
+	values := map[string]float64{
+		"workers": workers, "run": run, "cv": math.Round(100*load.CV) / 100, "growth": 1,
+		"arrivals": roundTo(load.Arrivals, 3), "rate_limit": roundTo(load.RateLimit, 4),
+		"receiver_count": float64(measured.Receivers), "processes": float64(measured.Processes),
+	}
+	someArrivals := cmp.Or(values["arrivals"], roundTo(workers/run/2, 2)) // or else the question would be pointless
+	switch question {
+	case "today":
+		if backlog*run/workers > briefBacklog {
+			values["backlog"], values["within"] = backlog, typicalWithin
+		}
+	case "outage":
+		values["outage"], values["within"], values["arrivals"] = 3600, typicalWithin, someArrivals
+	case "growth":
+		values["growth"], values["arrivals"] = 3, someArrivals
+	default:
+		values["backlog"], values["within"] = backlog, typicalWithin
+		if load.Backlog < smallBacklog {
+			values["backlog"] = typicalBacklog
+		}
+	}
+	return values
+}
+
+// readScenario reads the URL. Without a question, its parameters describe a burst, as they did before there were
+// presets. Only a visitor who asks nothing at all sees today's load, provided that there is any.
+func (r *request) readScenario(measured advice.Question) (*scenario, error) {
+	s := &scenario{Question: questionParam.of(r), NoWindow: measured.Live.NoWindow, inputs: slices.Clone(sliders)}
+	if r.given[noWindowParam.name] != nil {
+		s.NoWindow = noWindowParam.of(r)
+	}
+	today := startValues("today", measured)
+	if !r.api && len(r.given) == 0 && measured.Load.Run > 0 && today["arrivals"]+today["backlog"] > 0 {
+		s.Question = "today"
+	} else if s.Question == "" {
+		s.Question, measured.Load.CV = "burst", 1
+	}
+	start := startValues(s.Question, measured)
+	s.Unfolded = s.NoWindow != measured.Live.NoWindow
+	for i := range s.inputs {
+		in := &s.inputs[i]
+		first, err := in.read(r, start[in.Name])
+		if err != nil {
+			return nil, err
+		}
+		switch in.Name {
+		case "workers", "arrivals", "run":
+		case "backlog", "outage", "within", "rate_limit":
+			in.folded = first == 0 && in.Value == 0
+		case "growth":
+			in.folded = first == 1 && in.Value == 1
+		default:
+			in.folded = true
+			s.Unfolded = s.Unfolded || in.Value != first
+		}
+	}
+	return s, nil
+}
+
+// Presets returns the choices above the answer.
+func (*scenario) Presets() []preset { return presets }
+
+// Inputs returns the inputs that are folded away, or the ones that the question needs.
+func (s *scenario) Inputs(folded bool) (all []sliderView) {
+	for _, in := range s.inputs {
+		if in.folded == folded {
+			all = append(all, sliderView{in})
+		}
+	}
+	return all
+}
+
+// plan answers the question.
+func (s *scenario) plan(measured advice.Question) (_ *Plan, err error) {
+	given := map[string]float64{}
+	for _, in := range s.inputs {
+		given[in.Name] = in.Value
+	}
+	seconds := func(name string) time.Duration { return time.Duration(math.Round(given[name] * 1e9)) }
+	p := &Plan{Sliders: s.inputs, Backlog: int(given["backlog"]), Workers: int(given["workers"]), Run: given["run"]}
+	q := advice.Question{Load: sizing.NewLoad(p.Backlog), NoWindow: s.NoWindow, Running: measured.Running}
+	q.Within, q.Outage, q.P50, q.P99 = seconds("within"), seconds("outage"), seconds("p50"), seconds("p99")
+	q.Load.Workers, q.Load.Run, q.Load.CV, q.Load.Lease = p.Workers, seconds("run"), given["cv"], measured.Load.Lease
+	q.Load.Arrivals, q.Load.RateLimit = roundTo(given["arrivals"]*given["growth"], 12), given["rate_limit"]
+	q.Receivers, q.Processes = int(given["receiver_count"]), int(given["processes"])
+	if p.Advice, err = advice.New(q); errors.Is(err, sizing.ErrNoDrain) {
+		return nil, refuse("enter the number of slots, or a deadline to calculate them for")
+	} else if err != nil {
+		return nil, refuse("%w", err)
+	}
+	p.Command = q.Command()
+	if slots := &s.inputs[0]; p.Advice.Slots > 0 { // let the slider reach the recommendation
+		slots.reach(min(sliders[0].Max, 1.5*float64(p.Advice.Slots)), sliders[0].Step)
+	}
+	return p, nil
+}
+
+// Text returns the value as browsers write it.
+func (s slider) Text() string { return strconv.FormatFloat(s.Value, 'f', -1, 64) }
+
+// read sets the value from the URL, or else from the preset. It returns the preset's value, within the slider's limits.
+func (s *slider) read(r *request, preset float64) (first float64, err error) {
+	least, most, finest := s.Step, s.Max, s.Step
+	if s.Optional {
+		least = 0
+	}
+	first = min(most, max(least, preset))
+	s.Value, s.Max = first, 0
+	if text := r.FormValue(s.Name); text != "" {
+		if s.Value, err = s.parse(text); err != nil {
+			return 0, refuse("%s=%.60s: %w", s.Name, text, err)
+		}
+		if s.Value < least || s.Value > most {
+			return 0, refuse("%s=%.60s is out of range: use %v to %.0f", s.Name, text, least, most)
+		}
+	}
+	s.reach(min(most, max(4*cmp.Or(first, s.typical), 2*s.Value)), finest)
+	return first, nil
+}
+
+// reach makes the slider go at least up to a value, in round steps that are multiples of finest.
+func (s *slider) reach(value, finest float64) {
+	s.Max = max(s.Max, value)
+	if s.Unit == inSeconds && s.Max >= 1800 {
+		finest = 60
+	}
+	s.Step = roundTo(finest*math.Ceil(plot.Limit(s.Max/400, 1)/finest-1e-9), 6)
+}
+
+func (s *slider) parse(text string) (float64, error) {
+	switch s.Unit {
+	case inSeconds:
+		length, err := parse.Seconds(text)
+		return length.Seconds(), err
+	case perSecond:
+		return parse.Rate(text)
+	}
+	return parse.Float(text) // a step of the slider can be a fraction
+}
+
+// sliderView has the methods for the template. Those of slider itself would be a part of the API.
+type sliderView struct{ slider }
+
+// IsTime reports whether the value is a duration.
+func (s sliderView) IsTime() bool { return s.Unit == inSeconds }
+
+// Min returns the slider's left end. For slots it isn't 0, because that would jump to the recommended number.
+func (s sliderView) Min() float64 {
+	if s.Optional && s.Name != "workers" {
+		return 0
+	}
+	return s.Step
+}
+
+// Written returns the value as people write it.
+func (s sliderView) Written() string {
+	if s.IsTime() && s.Value > 0 && s.Value == math.Round(1000*s.Value)/1000 { // Span rounds to milliseconds
+		return advice.Span(s.Value)
+	}
+	return s.Text()
+}
+
+// roundTo rounds to a number of significant digits.
+func roundTo(value float64, digits int) float64 {
+	value, _ = strconv.ParseFloat(strconv.FormatFloat(value, 'g', digits, 64), 64)
+	return value
+}
