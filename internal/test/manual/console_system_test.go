@@ -19,8 +19,8 @@ var update = flag.Bool("update", false, "update the outputs of commands and the 
 
 var console = regexp.MustCompile("(?ms)^```console\n\\$ bridge ((?:size|simulate) [^\n]*)\n(.*?)^```$")
 
-// The page about leases shows the output of commands, and the chart that one of them draws. Run the test with -update to
-// change the page and the chart.
+// The page about leases shows the output of commands, and the charts that they draw. Run the test with -update to
+// change the page and the charts.
 func TestLeaseSizing(t *testing.T) {
 	t.Parallel()
 	const path = docs + "lease-sizing.md"
@@ -31,8 +31,9 @@ func TestLeaseSizing(t *testing.T) {
 		return "```console\n$ bridge " + args + "\n" + outputOf(t, dir, args) + "```"
 	})
 	check(t, path, page, printed)
-	const chart = "lease-sizing.svg"
-	check(t, docs+chart, textOf(t, docs+chart), textOf(t, filepath.Join(dir, chart)))
+	for _, chart := range []string{"lease-sizing.svg", "lease-sizing-outage.svg"} {
+		check(t, docs+chart, textOf(t, docs+chart), textOf(t, filepath.Join(dir, chart)))
+	}
 }
 
 func textOf(t *testing.T, path string) string {
