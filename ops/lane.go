@@ -73,6 +73,32 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 	if known := leasedLanes(&now.Overview); !slices.Contains(known, name) {
 		return running, UnknownLane(name, known)
 	}
+	return measureLane(ctx, st, queue, now, name)
+}
+
+// MeasureLanes is plumbing for the dashboard. It is Measure for all lanes that are in use, or for the only one, but it
+// counts the deliveries just once.
+func MeasureLanes(ctx context.Context, st store.Store, queue backend.TaskBackend) (map[string]Measurement, error) {
+	now, err := read.BacklogOf(ctx, st, read.Exact)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]Measurement{}
+	for _, name := range leasedLanes(&now.Overview) {
+		lane := now.Lane(name)
+		if len(now.ReceiversOf(name))+lane.Relays+lane.Workers == 0 && lane.Pause == nil && len(now.Lanes) > 1 {
+			continue
+		}
+		if all[name], err = measureLane(ctx, st, queue, now, name); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func measureLane(
+	ctx context.Context, st store.Store, queue backend.TaskBackend, now *read.Backlog, name string,
+) (running Measurement, err error) {
 	lane, receivers := now.Lane(name), now.ReceiversOf(name)
 	keys := read.KeysOf(receivers)
 	running.Lease = lane.QueueLease

@@ -3,6 +3,8 @@ package web
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/advice"
@@ -60,29 +62,24 @@ func (l *lanePage) Warnings() (all []string) {
 }
 
 func lanes(r *request) (any, error) {
-	o, err := r.concealedOverview(r.Context())
+	running, err := ops.MeasureLanes(r.Context(), r.Store, r.Queue)
 	if err != nil {
 		return nil, err
 	}
 	var all []*lanePage
-	for _, known := range o.Lanes {
-		if known.QueueLease == 0 || (isUnused(known) && len(o.Lanes) > 1) { // the only lane leads to the planner
-			continue
-		}
-		lane, _, err := r.measure(known.Name)
-		if err != nil {
-			return nil, err
-		}
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		lane, _ := r.judge(name, running[name])
 		all = append(all, lane)
 	}
 	return all, nil
 }
 
 func lane(r *request) (any, error) {
-	lane, measured, err := r.measure(r.PathValue("lane"))
+	running, err := ops.Measure(r.Context(), r.Store, r.Queue, r.PathValue("lane"))
 	if err != nil {
 		return nil, err
 	}
+	lane, measured := r.judge(r.PathValue("lane"), running)
 	if lane.Form, err = r.readScenario(measured); err != nil {
 		return nil, err
 	}
@@ -100,13 +97,9 @@ func lane(r *request) (any, error) {
 	return lane, err
 }
 
-// measure does what the command size --live does. It also returns the measured question.
-func (r *request) measure(name string) (page *lanePage, question advice.Question, err error) {
-	running, err := ops.Measure(r.Context(), r.Store, r.Queue, name)
-	if err != nil {
-		return nil, question, err
-	}
-	question = advice.Measured(name, running, r.Store.Info().Registry)
+// judge does what the command size --live does with a measurement. It also returns the measured question.
+func (r *request) judge(name string, running ops.Measurement) (*lanePage, advice.Question) {
+	question := advice.Measured(name, running, r.Store.Info().Registry)
 	report, err := advice.New(question)
 	lane := &Lane{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
@@ -120,7 +113,7 @@ func (r *request) measure(name string) (page *lanePage, question advice.Question
 	default:
 		lane.Missing = err.Error()
 	}
-	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue}, question, nil
+	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue}, question
 }
 
 // Share returns a time as a share of the picture that compares the waits with the lease.

@@ -362,6 +362,37 @@ func TestSizingPresetsShowOnlyTheirInputs(t *testing.T) {
 	})
 }
 
+// countingStore counts how often all deliveries are counted, which is the slowest part of a measurement.
+type countingStore struct {
+	*sqlite.Store
+	counted *int
+}
+
+func (s countingStore) Counts(ctx context.Context) ([]store.Count, error) {
+	*s.counted++
+	return s.Store.Counts(ctx)
+}
+
+func TestSizingCountsOnceForAllLanes(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b, counted := setupSizing(t), 0
+		for _, lane := range []string{"crm", "search"} {
+			relay := store.Process{ID: "host:1:" + lane, Kind: "relay", Lanes: []string{lane}, Queue: &store.QueueState{Lease: 600}}
+			if err := b.store.Heartbeat(t.Context(), relay); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var err error
+		if b.handler, err = New(Config{Store: countingStore{b.store, &counted}, Who: Anyone}); err != nil {
+			t.Fatal(err)
+		}
+		if b.has("/api/sizing", `"lane":"crm"`, `"lane":"mail"`, `"lane":"search"`); counted != 1 {
+			t.Errorf("the deliveries were counted %d times", counted)
+		}
+	})
+}
+
 // A simulated row stands for many, which must not change the result. Each simulation is short.
 func TestSizingBurst(t *testing.T) {
 	t.Parallel()
