@@ -44,6 +44,7 @@ type shared struct {
 	pools         *pools
 	interpolates  bool   // see session
 	tablePrefix   string // as in `shop`.waybill_, because the application's connection can have another database
+	name, address string // of the database and its server
 
 	server      atomic.Pointer[server] // nil until a check has passed
 	format      atomic.Int64           // of the tables; 0 until they have been checked
@@ -93,6 +94,8 @@ func newDatabase(dsn string, reg *waybill.Registry, opts []Options) (*database, 
 			pools:         opened,
 			interpolates:  config.InterpolateParams && !strings.Contains(config.DBName, "?"), // the driver counts question marks
 			tablePrefix:   quoteName(config.DBName) + "." + options.Namespace + "_",
+			name:          config.DBName,
+			address:       config.Addr,
 			checking:      make(chan struct{}, 1),
 			reading:       make(chan struct{}, 1),
 			turns:         &turns.Receivers{Registry: reg, Log: options.Logger},

@@ -49,6 +49,8 @@ func (d *database) CheckVisible(context.Context, ...string) error { return nil }
 
 func (d *database) Dialect() *sqldb.Dialect { return sqldb.MySQL }
 
+func (d *database) Location() (database, server string) { return d.name, d.address }
+
 func (d *database) Name(table string) string { return string(d.namespace) + "_" + table }
 
 func (d *database) Searching() sqldb.Tables { return d.searching() }

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"context"
+	"path/filepath"
 	"sync"
 
 	"github.com/waybill-go/waybill"
@@ -23,6 +24,13 @@ func (d *database) TablesIn(ctx context.Context, tx waybill.Tx) (context.Context
 func (d *database) CheckVisible(context.Context, ...string) error { return nil }
 
 func (d *database) Dialect() *sqldb.Dialect { return sqldb.SQLite }
+
+func (d *database) Location() (database, server string) {
+	if d.path == memory {
+		return memory, ""
+	}
+	return filepath.Base(d.path), filepath.Dir(d.path)
+}
 
 func (d *database) Name(table string) string { return d.sql("waybill_" + table) }
 

@@ -24,6 +24,9 @@ import (
 type Tables interface {
 	DB
 	Dialect() *Dialect
+	// Location returns the name of the database and where it is, as configured and without any login. It doesn't ask the
+	// database.
+	Location() (database, server string)
 	// Name returns the name of a table as an operator writes it in SQL.
 	Name(table string) string
 	// Has reports whether a table exists, or a column such as "incoming.due_at", because a store can work with an older
