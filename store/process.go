@@ -61,6 +61,10 @@ type QueueState struct {
 	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
 	Schedules      map[string]string `json:"schedules,omitempty" dashboard:"show"`
 	ScheduleErrors map[string]string `json:"schedule_errors,omitempty" dashboard:"hide"`
+	// ScheduleEvents has the name of the event that each of Schedules has fired last, and ScheduleTasks the type of
+	// its Asynq task.
+	ScheduleEvents map[string]string `json:"schedule_events,omitempty" dashboard:"show"`
+	ScheduleTasks  map[string]string `json:"schedule_tasks,omitempty" dashboard:"show"`
 	// Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
 	Deduplicated []string `json:"deduplicated,omitempty" dashboard:"show"`
 	// Subscribers has the events of each of Receivers that subscribes.

@@ -19,6 +19,7 @@ import (
 // names.
 type Schedule struct {
 	Name, Spec, OtherSpec string
+	Event, TaskType       string
 	Last, Next            time.Time
 	Overdue               time.Duration
 	Relays                int
@@ -111,6 +112,8 @@ func (o *Overview) declaredSchedule(name string) (s Schedule, running map[string
 		}
 		s.Spec, s.Declared = process.Queue.Schedules[name], true
 		s.Error = cmp.Or(s.Error, process.Queue.ScheduleErrors[name])
+		s.Event = cmp.Or(s.Event, process.Queue.ScheduleEvents[name])
+		s.TaskType = cmp.Or(s.TaskType, process.Queue.ScheduleTasks[name])
 		s.OneKey = s.OneKey || slices.Contains(process.Queue.Deduplicated, name)
 		running[s.Spec] = true
 		relays = append(relays, phrase.ProcessName(process.ID))

@@ -48,6 +48,9 @@ type entry struct {
 
 	deduplicated atomic.Bool // see checkDedupeKey
 
+	firedFor time.Time             // the latest time that any process has fired
+	fired    atomic.Pointer[fired] // nil until it is known
+
 	stopped bool   // it leaves out times
 	ignored string // the name of its last event, if that has no receiver
 }
@@ -90,7 +93,7 @@ func (e *entry) fireTime(ctx context.Context) (again time.Time, requested bool, 
 		if !done {
 			continue
 		}
-		e.next = s.next
+		e.next, e.firedFor = s.next, s.row.FiredFor
 		e.checkClock(spec, now)
 		if e.stopped {
 			again = time.Now().Add(time.Minute) // an operator can delete the row
@@ -216,6 +219,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 	if err != nil || !written || s.at.IsZero() {
 		return written, err
 	}
+	e.noteFired(ctx, event)
 	e.checkReceivers(ctx, event)
 	if !s.run {
 		e.checkDedupeKey(ctx, s.at, duplicate)

@@ -123,6 +123,7 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 		}
 		failures = 0
 		e.slots = r.working
+		e.recallFired(ctx)
 		e.sleepUntil(ctx, again)
 	}
 }
