@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -50,19 +51,19 @@ type Period struct {
 
 // Histories reads the histories of one store, and keeps the minutes that are over.
 // The zero value is ready, even for concurrent use. It is plumbing for the commands and the dashboard.
-type Histories struct{ minutes show.Minutes }
+type Histories struct {
+	minutes show.Minutes
+	times   sync.Map // the *RunTimes of the current minute, by timesKey
+}
 
 // Read returns the history of a receiver up to the time of a report. The empty receiver selects all.
 // The span is between an hour and a week. It is plumbing for the commands and the dashboard.
 func (h *Histories) Read(ctx context.Context, r *Report, receiver string, span time.Duration) (*History, error) {
-	if span < time.Hour || span > show.LongestHistory {
-		return nil, wrongInput("read the history of %s: use a time between an hour and a week", span)
+	begin, current, step, err := r.periods(span)
+	if err != nil {
+		return nil, err
 	}
 	names, owed := r.namesInFigures(receiver)
-	step := stepOf(span)
-	current := r.At.Truncate(time.Minute)
-	lastPeriod := current.Add(-time.Minute).Truncate(step)
-	begin := lastPeriod.Add(step - span.Truncate(step))
 	minutes, err := h.minutes.Read(ctx, figures.TableOf(r.store), names, begin, current)
 	if err != nil {
 		return nil, err
@@ -74,6 +75,17 @@ func (h *Histories) Read(ctx context.Context, r *Report, receiver string, span t
 	}
 	history.add(minutes, current, step, owed)
 	return history, nil
+}
+
+// periods divides the span before a report into steps, from begin to the start of the current minute.
+func (r *Report) periods(span time.Duration) (begin, current time.Time, step time.Duration, err error) {
+	if span < time.Hour || span > show.LongestHistory {
+		return begin, current, 0, wrongInput("read the history of %s: use a time between an hour and a week", span)
+	}
+	step = stepOf(span)
+	current = r.At.Truncate(time.Minute)
+	lastPeriod := current.Add(-time.Minute).Truncate(step)
+	return lastPeriod.Add(step - span.Truncate(step)), current, step, nil
 }
 
 func stepOf(span time.Duration) time.Duration {

@@ -7,3 +7,10 @@ func WithThreshold(rows int64, f func()) {
 	countedUpTo, oldestRows, probedIDs = rows, 5, 250
 	f()
 }
+
+// WithScannedRuns calls f while Runs reads at most so many rows.
+func WithScannedRuns(rows int64, f func()) {
+	defer func(usual int64) { scannedRuns = usual }(scannedRuns)
+	scannedRuns = rows
+	f()
+}

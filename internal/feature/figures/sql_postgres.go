@@ -41,6 +41,8 @@ SELECT retried_at FROM waybill.history WHERE delivery_id = @delivery::bigint AND
 	payloadStarts: payloadStartsSQL("waybill.event",
 		`SELECT id, pg_column_size(payload) AS size FROM waybill.event WHERE id = ANY(@events::bigint[])`),
 
+	runs: runsSQL(`waybill.history`, ` = ANY(@ids::bigint[])`, ` = ANY(@receivers::text[])`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill.delivery`, due: `waybill.delivery`, claimed: `waybill.delivery`, history: `waybill.history`,
 		retrying: `waybill.delivery` + whereRetrying, failed: `waybill.history` + whereFailed,

@@ -43,6 +43,8 @@ SELECT retried_at FROM waybill_history WHERE delivery_id = @delivery AND retried
 	payloadStarts: payloadStartsSQL("waybill_event", `
 SELECT id, octet_length(payload) AS size FROM waybill_event WHERE id IN (SELECT value FROM json_each(@events))`),
 
+	runs: runsSQL(`waybill_history`, ` IN (SELECT value FROM json_each(@ids))`, ` IN (SELECT value FROM json_each(@receivers))`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill_delivery`, history: `waybill_history`,
 		due:      `waybill_delivery INDEXED BY waybill_delivery_due`,

@@ -15,7 +15,7 @@ import (
 )
 
 // Table reads the figures of a store. Without statements for its database, as in a store that a program has written
-// itself, it finds only Minutes and exact counts.
+// itself, it finds only Minutes, the newest Runs and exact counts.
 type Table struct {
 	store store.Store
 	db    sqldb.Tables
@@ -34,6 +34,7 @@ type statements struct {
 	busyKeys      string // has a part for each status, because each has its own index
 	retryTimes    string
 	payloadStarts string
+	runs          runStatements
 	estimate      estimateStatements
 }
 

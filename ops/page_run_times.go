@@ -1,0 +1,116 @@
+package ops
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/feature/figures"
+)
+
+// RunTimes says how long a receiver's deliveries waited and ran in the last hour, day or week.
+// It is plumbing for the commands and the dashboard.
+type RunTimes struct {
+	Periods []Timing `json:"periods"` // the same as in the History
+	Total   Timing   `json:"total"`
+	Sampled bool     `json:"sampled"` // the history is too large to read, so only some of the runs are included
+}
+
+// Timing describes the runs that ended in a period. It is plumbing for the commands and the dashboard.
+type Timing struct {
+	At   time.Time `json:"at"` // the beginning of the period
+	Run  Spread    `json:"run"`
+	Wait Spread    `json:"wait"` // from due to started; only first attempts, because others have a backoff
+}
+
+// RunTimes returns the times of a receiver, for the same periods as Read. It reads them once a minute at most.
+// It is plumbing for the commands and the dashboard.
+func (h *Histories) RunTimes(ctx context.Context, r *Report, receiver string, span time.Duration) (*RunTimes, error) {
+	begin, current, step, err := r.periods(span)
+	if err != nil {
+		return nil, err
+	}
+	key := timesKey{receiver, span, current.Unix()}
+	if known, ok := h.times.Load(key); ok {
+		return known.(*RunTimes), nil
+	}
+	table := figures.TableOf(r.store)
+	names, _ := r.namesInFigures(receiver)
+	minutes, err := h.minutes.Read(ctx, table, names, begin, current)
+	if err != nil {
+		return nil, err
+	}
+	runs, sampled, err := table.Runs(ctx, names, placesToRead(minutes, begin))
+	if err != nil {
+		return nil, err
+	}
+	byPeriod := make([][]figures.Run, (current.Sub(begin)+step-1)/step)
+	for _, run := range runs {
+		if !run.EndedAt.Before(begin) && run.EndedAt.Before(current) {
+			i := run.EndedAt.Sub(begin) / step
+			byPeriod[i] = append(byPeriod[i], run)
+		}
+	}
+	times := &RunTimes{Total: timingOf(begin, slices.Concat(byPeriod...)), Sampled: sampled}
+	for i, runs := range byPeriod {
+		times.Periods = append(times.Periods, timingOf(begin.Add(time.Duration(i)*step), runs))
+	}
+	keepOnly(&h.times, key.minute)
+	h.times.Store(key, times)
+	return times, nil
+}
+
+type timesKey struct {
+	receiver string
+	span     time.Duration
+	minute   int64
+}
+
+func keepOnly(times *sync.Map, minute int64) {
+	for key := range times.Range {
+		if key.(timesKey).minute != minute {
+			times.Delete(key)
+		}
+	}
+}
+
+const (
+	mostPlaces = 336 // two for each hour of a week
+	// tallyDelay is how long a worker can take to count a run, which can then land in the next minute.
+	tallyDelay = 10 * time.Second
+)
+
+// placesToRead returns the times at which a sample of the history should begin. They are minutes in which the receiver
+// has run, so that the sample also finds a daily report among millions of other deliveries.
+func placesToRead(minutes []figures.Minute, begin time.Time) []time.Time {
+	var active []time.Time
+	var last time.Time
+	for _, minute := range minutes {
+		if minute.Succeeded+minute.Failed+minute.Retried == 0 {
+			continue
+		}
+		at := minute.At
+		if at.Sub(last) > time.Minute && at.After(begin) {
+			at = at.Add(-tallyDelay)
+		}
+		active, last = append(active, at), minute.At
+	}
+	places := []time.Time{begin}
+	count := min(len(active), mostPlaces)
+	for i := range count {
+		places = append(places, active[i*len(active)/count])
+	}
+	return places
+}
+
+func timingOf(at time.Time, runs []figures.Run) Timing {
+	var ran, waited []time.Duration
+	for _, run := range runs {
+		ran = append(ran, run.EndedAt.Sub(run.TakenAt))
+		if run.Attempts == 1 {
+			waited = append(waited, run.TakenAt.Sub(run.DueAt))
+		}
+	}
+	return Timing{At: at, Run: spreadOf(ran), Wait: spreadOf(waited)}
+}
