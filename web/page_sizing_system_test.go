@@ -80,6 +80,7 @@ func TestSizingWithoutJavaScript(t *testing.T) {
 	tab, _ := openSizing(t, browser.Options{NoScript: true, Width: 400}, "")
 	tab.Click("Growth")
 	tab.WaitFor("Use 34 slots to keep up with 30 deliveries/s.")
+	poll.Until(t, "the form below the answer", func() bool { return tab.Eval(`document.readyState`) == "complete" })
 	tab.Eval(`{ const input = document.querySelector("#growth"); input.focus(); input.select() }`)
 	tab.Type("5")
 	tab.Submit()
