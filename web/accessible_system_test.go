@@ -33,7 +33,7 @@ var (
 )
 
 // inDocs has the heights of the screenshots in docs/operate/dashboard.md. The flag -update writes them.
-var inDocs = map[string]int{"overview": 1280, "deliveries": 800, "delivery": 720, "receiver": 1200, "sizing-lane": 880}
+var inDocs = map[string]int{"overview": 1356, "deliveries": 800, "delivery": 760, "receiver": 1356, "sizing-lane": 880}
 
 func save(t *testing.T, path string, page *browser.Page) {
 	t.Helper()
@@ -53,7 +53,8 @@ func shop(t *testing.T) *sqlite.Store {
 		add := func(key, event, lane string, attempts int, run func(*waybill.Delivery) error) {
 			reg.Add(waybill.Receiver{Key: key, Event: event, Options: waybill.Options{Lane: lane, MaxAttempts: attempts}, Run: func(_ context.Context, d *waybill.Delivery) error { return run(d) }})
 		}
-		add("crm.notify", "order.placed", "crm", 20, func(*waybill.Delivery) error {
+		add("crm.notify", "order.placed", "crm", 20, func(d *waybill.Delivery) error {
+			time.Sleep(time.Duration(90+d.ID*37%120)*time.Millisecond + max(0, time.Since(began)-42*time.Minute)/1000)
 			if time.Since(began) > 50*time.Minute {
 				return errors.New("POST https://crm.example/orders: 503 Service Unavailable")
 			}
@@ -88,6 +89,7 @@ func shop(t *testing.T) *sqlite.Store {
 		random := rand.New(rand.NewPCG(1, 2))
 		for time.Since(began) < time.Hour {
 			event := waybill.Event{Name: "order.placed", Payload: fmt.Appendf(nil, `{"order":%d,"customer":{"id":%d,"name":"Ada"},"total":"49.90"}`, random.IntN(9000), random.IntN(900))}
+			event.Headers = map[string]string{"traceparent": fmt.Sprintf("00-%016x%016x-00f067aa0ba902b7-01", random.Uint64(), random.Uint64())}
 			if random.IntN(3) == 0 {
 				event.Name = "order.paid"
 			}
@@ -106,6 +108,7 @@ func shop(t *testing.T) *sqlite.Store {
 	st := sqlitetest.File(t, file, reg) // outside the bubble
 	st.SetClockOffset(time.Until(end))  // as if the hour was over just now
 	for _, process := range processes {
+		process.Version = "v1.4.2"
 		if process.Queue != nil {
 			process.Queue.Polling = "" // a real shop has notifications
 		}
@@ -123,6 +126,10 @@ func limitedShop(t *testing.T) *sqlite.Store {
 	addOrdered(b.store.Info().Registry, "customer 42")
 	b.post("ada", "limit", "receiver=crm.notify&rate=1/h&reason=overload")
 	b.declareReport()
+	b.store.Info().Registry.Add(waybill.Receiver{
+		Key: "audit.log", Event: "order.*", Options: waybill.Options{Subscribe: true},
+		Run: func(context.Context, *waybill.Delivery) error { return nil },
+	})
 	b.fire(1, payment("false"))
 	b.fire(17, payment("true"))
 	b.fire(5, order)
@@ -184,24 +191,24 @@ func TestPagesAreAccessible(t *testing.T) {
 		script = string(text)
 	}
 	tab := browser.Start(t).NewPage(browser.Options{})
-	looks := map[string]browser.Options{"": {}, "-dark": {Dark: true}, "-phone": {Width: 390, Height: 844}, "-phone-dark": {Width: 390, Height: 844, Dark: true}}
+	looks := map[string]browser.Options{"": {}, "-dark": {Dark: true}, "-phone": {Width: 400, Height: 844}, "-phone-dark": {Width: 400, Height: 844, Dark: true}}
 	for _, c := range []struct {
 		name  string
 		store *sqlite.Store
 		path  string
 	}{
-		{"overview", busy, ""},
+		{"overview", busy, ""}, // the manual's pictures come first, while the shop's heartbeats are fresh
+		{"receiver", busy, "receiver?name=crm.notify"},
+		{"delivery", busy, "delivery/" + path(failed[0].ID) + "?payload=1"},
 		{"deliveries", busy, "deliveries"},
 		{"failed", busy, "deliveries?q=status:failed"},
 		{"retrying", busy, "deliveries?q=status:retrying"},
 		{"found", busy, "deliveries?q=customer.id=7"},
-		{"delivery", busy, "delivery/" + path(failed[0].ID) + "?payload=1"},
 		{"names", busy, "deliveries?q=order"},
 		{"nothing", busy, "deliveries?q=globex"},
 		{"unknown", busy, "other"},
 		{"event", busy, "event/" + path(failed[0].EventID)},
 		{"receivers", busy, "receivers"},
-		{"receiver", busy, "receiver?name=crm.notify"},
 		{"receiver-day", busy, "receiver?name=crm.notify&range=day"},
 		{"receiver-keys", limited, "receiver?name=ledger.book"},
 		{"errors", busy, "errors"},
@@ -211,9 +218,11 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"pause", busy, "pause?receiver=crm.notify"},
 		{"sizing", busy, "sizing"},
 		{"sizing-lane", busy, "sizing/mail?question=burst&backlog=30000&arrivals=2"},
+		{"subscriptions", limited, "subscriptions"},
 		{"limits", limited, "limits"},
 		{"schedules", limited, "schedules"},
 		{"batches", batches, "batches"},
+		{"batch", batches, "batch/2"},
 		{"cancel-batch", batches, "cancel_batch?batch=2"},
 		{"empty-batches", empty, "batches"},
 		{"limit", limited, "limit?receiver=crm.notify&rate=20/s"},
@@ -237,7 +246,7 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"broken", broken, ""},
 	} {
 		logger, _ := logtest.New()
-		dashboard, err := New(Config{Store: c.store, Who: Anyone, Logger: logger})
+		dashboard, err := New(Config{Store: c.store, Who: Anyone, Logger: logger, Label: "production", TraceURL: "https://traces.example/{trace_id}"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -256,11 +265,14 @@ func TestPagesAreAccessible(t *testing.T) {
 				}
 			}
 			if *screenshots != "" {
+				options.Height = min(3000, int(tab.Eval("document.documentElement.scrollHeight").(float64)))
+				tab.Emulate(options)
 				save(t, filepath.Join(*screenshots, c.name+look+".webp"), tab)
 			}
 		}
 		if height := inDocs[c.name]; *update && height > 0 {
 			tab.Emulate(browser.Options{Height: height})
+			tab.Eval(`document.querySelector(".installation span").lastChild.data = " at /var/lib/shop"`) // not a temporary folder
 			save(t, "../docs/operate/dashboard-"+c.name+".webp", tab)
 		}
 		server.Listener.Close()         // otherwise pages connect again, and Close waits for them

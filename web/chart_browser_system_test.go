@@ -22,7 +22,7 @@ func TestChartShowsItsValues(t *testing.T) {
 		}
 	}
 	page := b.open(browser.Options{Width: 400, Height: 800})
-	page.WaitFor("up to date")
+	page.WaitFor("Up to date")
 	send := func(event string) {
 		page.Eval(`document.querySelector("[data-chart]").dispatchEvent(` + event + `)`)
 	}

@@ -115,7 +115,7 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	}
 	c := chart{History: &ops.History{Step: 900, Periods: []ops.Period{steady(15), steady(15), {}, steady(15), steady(2)}}}
 	c.draw(chartRanges[1])
-	if got, want := c.Panels[0].Lines[0].Path, "M0.00,0.0L0.00,0.0L25.00,0.0M75.00,0.0L75.00,0.0L100.00,0.0"; got != want {
+	if got, want := c.Panels[0].Lines[1].Path, "M0.00,0.0L0.00,0.0L25.00,0.0M75.00,0.0L75.00,0.0L100.00,0.0"; got != want {
 		t.Errorf("the line of the successes is %s, want %s", got, want)
 	}
 	if got := fmt.Sprint(c.Gaps); got != "[{25.00% 50.00%}]" {
@@ -125,6 +125,41 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	if got, want := row[0].Path, "M0.00,0.0L0.00,0.0M100.00,0.0L100.00,0.0"; got != want {
 		t.Errorf("the line in the row of a receiver is %s, want %s", got, want)
 	}
+}
+
+func TestASpikeDoesNotFlattenTheChart(t *testing.T) {
+	t.Parallel()
+	c := chart{History: &ops.History{Periods: make([]ops.Period, 60)}}
+	for i := range c.History.Periods {
+		c.History.Periods[i] = ops.Period{Traffic: ops.Traffic{Arrived: 100, Succeeded: 100}, Minutes: 1, Counted: 1}
+	}
+	for arrived, want := range map[int64]string{250: "top 320, peaks []", 5000: "top 120, peaks [{100.00% 5,000/min}]"} {
+		c.History.Periods[59].Arrived = arrived
+		c.draw(chartRanges[0])
+		p := c.Panels[0]
+		if got := fmt.Sprintf("top %s, peaks %v", p.Ticks[4].Label, p.Peaks); got != want || strings.Contains(p.Lines[0].Path, "-") {
+			t.Errorf("with %d arrivals, the chart has %s and the line %s, want %s", arrived, got, p.Lines[0].Path, want)
+		}
+	}
+}
+
+func TestAReceiverChartsItsRunTimeAndWait(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.store.Info().Registry.Add(waybill.Receiver{Key: "slow", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error {
+			time.Sleep(1500 * time.Millisecond)
+			return nil
+		}})
+		b.fire(2, order)
+		b.shows(b.get("rita", "receiver?name=slow"), 200, "No runs yet")
+		time.Sleep(20 * time.Second)
+		b.work()
+		time.Sleep(50 * time.Second)
+		for _, shown := range chartRanges {
+			b.shows(b.get("rita", "receiver?name=slow&range="+shown.Name), 200, "Run time and wait in the last "+shown.Name,
+				"Median run time 1.5 s", "Wait, in seconds Median wait 20 s", "Based on 2 runs")
+		}
+		b.shows(b.get("rita", "api/receiver?name=slow"), 200, `"run_times":{"history":{"periods":[`, `"sampled":false`)
+	})
 }
 
 // spiedFigures counts the minutes that the dashboard asks for.
@@ -246,7 +281,7 @@ func TestPageOfAReceiver(t *testing.T) {
 		for _, name := range names {
 			path := "receiver?name=" + url.QueryEscape(name)
 			page := b.get("oscar", path)
-			b.shows(page, 200, name, "Waits and run times")
+			b.shows(page, 200, name, "Where the time goes")
 			here, _ := url.Parse("/waybill/" + path)
 			for _, link := range page.links(t, here) {
 				if link.Query().Has("range") && link.Query().Get("name") != name {

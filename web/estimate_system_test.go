@@ -16,7 +16,7 @@ func TestPagesNameEstimates(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t)
-		const note = "deliveries are estimates"
+		const note = "counts on this page are estimates"
 		pages := []string{"", "receivers", "receiver?name=crm.notify"}
 		b.fire(1, order)
 		for _, page := range pages {

@@ -50,7 +50,7 @@ func TestFailureEventsHideThePayload(t *testing.T) {
 		}
 		for page, want := range map[string]string{
 			"":                   "no receiver got the failure event for 1 delivery to label",
-			"receiver?name=ship": "a failure fires ship.failed",
+			"receiver?name=ship": "fires ship.failed when a delivery fails",
 		} {
 			for _, user := range []string{"ada", "oscar"} {
 				if got := b.get(user, page).text(); !strings.Contains(got, want) {

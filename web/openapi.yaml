@@ -79,11 +79,15 @@ paths:
       responses: {"200": {description: The receivers, content: {application/json: {schema: {$ref: "#/components/schemas/web.successes"}}}}}
   /api/receiver:
     get:
-      summary: One receiver with its history, times, errors, limits and busiest keys
+      summary: One receiver with its history, run times and waits, errors, limits and busiest keys
       parameters:
         - {name: name, in: query, required: true, description: of the receiver, schema: {type: string}}
         - {$ref: "#/components/parameters/range"}
       responses: {"200": {description: The receiver, content: {application/json: {schema: {$ref: "#/components/schemas/web.receiverPage"}}}}}
+  /api/subscriptions:
+    get:
+      summary: The receivers that get the events of programs that don't declare them
+      responses: {"200": {description: The subscriptions, content: {application/json: {schema: {$ref: "#/components/schemas/web.subscriptionList"}}}}}
   /api/schedules:
     get:
       summary: The schedules, with their times, pauses and requested runs
@@ -1430,6 +1434,20 @@ components:
               unplanned:
                   description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
                   type: boolean
+      ops.RunTimes:
+          type: object
+          required: [periods, sampled, total]
+          properties:
+              periods:
+                  description: the same as in the History
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Timing'
+              sampled:
+                  description: the history is too large to read, so only some of the runs are included
+                  type: boolean
+              total:
+                  $ref: '#/components/schemas/ops.Timing'
       ops.Schedule:
           type: object
           required: [declared, name, relays, spec, state]
@@ -1439,6 +1457,9 @@ components:
                   type: boolean
               error:
                   description: why one of them fails to
+                  type: string
+              event:
+                  description: Event is the name of the event that it has fired last, or TaskType the type of its Asynq task. Only a running relay knows them.
                   type: string
               last:
                   description: the latest time that has fired
@@ -1468,6 +1489,8 @@ components:
                   type: string
               state:
                   description: State is active, paused, failing or undeclared. Failing means the problem schedule_failing.
+                  type: string
+              task_type:
                   type: string
       ops.SchedulePause:
           type: object
@@ -1547,6 +1570,36 @@ components:
                   type: number
               p99_seconds:
                   type: number
+      ops.Subscription:
+          type: object
+          required: [events, receiver, served, served_at, since, unplanned]
+          properties:
+              error:
+                  description: why one of them cannot be planned
+                  type: string
+              events:
+                  description: names and patterns
+                  type: array
+                  items:
+                      type: string
+              receiver:
+                  type: string
+              served:
+                  description: a running relay declares the receiver with Subscribe
+                  type: boolean
+              served_at:
+                  description: when one last ran, to the hour
+                  type: string
+                  format: date-time
+              since:
+                  type: string
+                  format: date-time
+              unplanned:
+                  description: Unplanned is the number of events for which its relay has not created the deliveries yet.
+                  type: integer
+              unplanned_since:
+                  type: string
+                  format: date-time
       ops.TaskType:
           type: object
           required: [failed, retrying, running, scheduled, task_type, waiting]
@@ -1575,6 +1628,19 @@ components:
                   description: from enqueued to taken
               run:
                   $ref: '#/components/schemas/ops.Spread'
+      ops.Timing:
+          type: object
+          required: [at, run, wait]
+          properties:
+              at:
+                  description: the beginning of the period
+                  type: string
+                  format: date-time
+              run:
+                  $ref: '#/components/schemas/ops.Spread'
+              wait:
+                  $ref: '#/components/schemas/ops.Spread'
+                  description: from due to started; only first attempts, because others have a backoff
       ops.Traffic:
           type: object
           required: [arrived, failed, failed_attempts, succeeded]
@@ -1894,6 +1960,15 @@ components:
                   type: object
                   additionalProperties:
                       type: string
+              schedule_events:
+                  description: ScheduleEvents has the name of the event that each of Schedules has fired last, and ScheduleTasks the type of its Asynq task.
+                  type: object
+                  additionalProperties:
+                      type: string
+              schedule_tasks:
+                  type: object
+                  additionalProperties:
+                      type: string
               schedules:
                   description: Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
                   type: object
@@ -2057,6 +2132,9 @@ components:
                       $ref: '#/components/schemas/store.Attempt'
               id:
                   type: integer
+              idempotency_key:
+                  description: IdempotencyKey is the key that its receiver gets with every attempt. It is missing once the event is deleted.
+                  type: string
               key_pause:
                   $ref: '#/components/schemas/ops.KeyPause'
                   description: KeyPause is set while the key of a pending or failed delivery is paused.
@@ -2100,6 +2178,9 @@ components:
                   type: string
               text:
                   description: one sentence, for a ticket
+                  type: string
+              trace_id:
+                  description: of the request that fired the event
                   type: string
               unplanned:
                   description: Unplanned is set by package ops for an event that waits for a subscriber's relay. That relay replaces the row by the deliveries.
@@ -2179,7 +2260,7 @@ components:
                   type: integer
       web.Overview:
           type: object
-          required: [at, chart, database, failed, incoming, lanes, last_hour, lost_processes, ok, oldest_owed_seconds, owed, pauses, problems, processes, receivers, receivers_left_out, slots, stages, totals]
+          required: [at, chart, database, failed, incoming, installation, lanes, last_hour, lost_processes, ok, oldest_owed_seconds, owed, pauses, problems, processes, receivers, receivers_left_out, slots, stages, totals]
           properties:
               at:
                   description: by the database's clock
@@ -2206,6 +2287,8 @@ components:
                       type: string
               incoming:
                   $ref: '#/components/schemas/ops.Incoming'
+              installation:
+                  $ref: '#/components/schemas/web.installation'
               lanes:
                   description: by name
                   type: array
@@ -2430,6 +2513,24 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.IncomingRow'
+      web.installation:
+          type: object
+          required: [namespace]
+          properties:
+              database:
+                  description: its name, or that of its file
+                  type: string
+              kind:
+                  description: PostgreSQL, MySQL or SQLite; empty for a store of your own
+                  type: string
+              label:
+                  description: set by the operator, such as production
+                  type: string
+              namespace:
+                  type: string
+              server:
+                  description: the host and port, the socket, or the folder of the file
+                  type: string
       web.laneStages:
           type: object
           required: [lane, longest_run_seconds, oldest_queue_wait_seconds, queue_lease_seconds, queued, retrying, running, scheduled, slots, times, waiting]
@@ -2476,7 +2577,7 @@ components:
                   type: string
       web.receiverPage:
           type: object
-          required: [at, busiest_keys, chart, declared, done_in_seconds, done_per_minute, errors, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, running, scheduled, state, times, waiting]
+          required: [at, busiest_keys, chart, declared, done_in_seconds, done_per_minute, errors, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, run_times, running, scheduled, state, times, waiting]
           properties:
               asynq_queue:
                   description: AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
@@ -2566,6 +2667,10 @@ components:
               retrying:
                   description: for another attempt
                   type: integer
+              run_times:
+                  anyOf:
+                      - $ref: '#/components/schemas/web.timesChart'
+                      - type: "null"
               running:
                   type: integer
               scheduled:
@@ -2638,6 +2743,17 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.Schedule'
+      web.subscriptionList:
+          type: object
+          required: [at, subscriptions]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              subscriptions:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Subscription'
       web.successes:
           type: object
           required: [at, quiet_for_seconds, receivers]
@@ -2652,6 +2768,17 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/web.receiverRow'
+      web.timesChart:
+          type: object
+          required: [history]
+          properties:
+              error:
+                  type: string
+              history:
+                  anyOf:
+                      - $ref: '#/components/schemas/ops.RunTimes'
+                      - type: "null"
+                  description: History is null if it can't be read. Error then says why.
       web.totals:
           type: object
           required: [done_per_minute, failed, in_per_minute, retrying, running, scheduled, waiting]

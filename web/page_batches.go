@@ -15,8 +15,8 @@ var batchesSection = section{
 		accepts: []parameter{batchParam.orEmpty(), openParam.orEmpty(), parentParam.orEmpty(), afterParam.orEmpty()},
 	}, batchView},
 	actions: []action{{
-		name: "cancel_batch", do: cancelBatch, Title: "Cancel the batch", Single: true, Destroys: true,
-		accepts: []parameter{batchParam.once(), runningParam.option("Also interrupt its deliveries that are running")},
+		name: "cancel_batch", do: cancelBatch, Title: "Cancel batch", Single: true, Destroys: true,
+		accepts: []parameter{batchParam.once(), runningParam.option("Also interrupt its running deliveries")},
 	}},
 }
 

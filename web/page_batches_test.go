@@ -32,7 +32,7 @@ func startBatch(t *testing.T, st store.Store, name string, then any, members ...
 
 func TestBatchesPage(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		b.shows(b.get("rita", "batches"), 200, "There are no batches")
+		b.shows(b.get("rita", "batches"), 200, "No batches yet")
 		order, done := waybill.Event{Name: "order.placed", Payload: []byte("{}")}, waybill.Event{Name: "import.done"}
 		startBatch(b.t, b.store, "march", done, order)
 		startBatch(b.t, b.store, hostile, done, order, waybill.Event{Name: hostile, Payload: []byte("{}")},
@@ -41,7 +41,7 @@ func TestBatchesPage(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		page := b.get("rita", "batches")
-		b.shows(page, 200, "Batch 1: march then import.done 2 of 2 deliveries have finished ended Its completion event was fired as event 5",
+		b.shows(page, 200, "Batch 1: march Fires import.done at the end 2 of 2 deliveries have finished ended Its completion event was fired as event 5",
 			"3 of 5 deliveries have finished, 1 failed open Waits for 2 deliveries")
 		if strings.Contains(page.body, hostile) || strings.Contains(page.body, "cancel_batch") {
 			t.Errorf("a reader must see the name as text, and no button:\n%s", page.body)
@@ -49,7 +49,7 @@ func TestBatchesPage(t *testing.T) {
 		b.pressFirst("batches", "cancel_batch")
 		time.Sleep(10 * time.Second)
 		b.shows(b.get("rita", "batches?batch=2"), 200, "5 of 5 deliveries have finished, 1 failed , 2 cancelled cancelled Its completion event was not fired")
-		b.shows(b.get("rita", "batches?open=true"), 200, "No batch is open")
+		b.shows(b.get("rita", "batches?open=true"), 200, "No open batches")
 		b.shows(b.get("rita", "api/batches?batch=9"), 404, "there is no batch 9")
 	})
 }

@@ -61,7 +61,7 @@ var (
 	forParam     = param("for", parse.PositiveDuration)
 
 	earlyOption = earlyParam.option("Run scheduled deliveries now, before they are due")
-	limitOption = limitParam.option("At most this many, oldest first")
+	limitOption = limitParam.option("Maximum number, starting with the oldest")
 )
 
 // views returns the preview of an action, and the request that confirms it.
@@ -97,7 +97,7 @@ func (r *request) change() (any, error) {
 	}
 	switch {
 	case !dryRun && a.Reason == "":
-		return nil, refuse("give a reason, because other operators need it")
+		return nil, refuse("give a reason, so that other operators know why you did this")
 	case !dryRun: // a change goes on when the client has gone
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
@@ -129,7 +129,9 @@ func (r *request) change() (any, error) {
 	if dryRun || r.api {
 		return &c, nil
 	}
-	return r.pageAfter(c), nil
+	path, query := r.pageBefore()
+	query.Set("done", c.Text)
+	return redirect(path + "?" + query.Encode()), nil
 }
 
 // changeOf returns the answer for an action on a key or a schedule.
@@ -141,15 +143,13 @@ func changeOf(effect ops.Effect, err error) (Change, error) {
 	return c, err
 }
 
-// pageAfter returns the page that the parameter back names, or else the overview. It never leads to another site.
-func (r *request) pageAfter(c Change) redirect {
-	path, query := "", url.Values{}
+// pageBefore returns the page that the parameter back names, or else the overview. It never leads to another site.
+func (r *request) pageBefore() (path string, query url.Values) {
 	back := r.FormValue("back")
 	if v, found := returnPage(back); found {
-		path, query = back, v.back(r)
+		return back, v.back(r)
 	}
-	query.Set("done", c.Text)
-	return redirect(path + "?" + query.Encode())
+	return "", url.Values{}
 }
 
 // returnPage finds the page with a path, if an action can return to it.

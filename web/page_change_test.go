@@ -66,7 +66,7 @@ func TestListQuestionAndActionHaveOneSet(t *testing.T) {
 		for _, c := range []struct{ action, page, want string }{
 			{"retry", button, "3 deliveries to crm are sent again"},
 			{"retry", "retry?receiver=crm&dry_run=1&limit=", "11 deliveries to crm are sent again"},
-			{"replay", "replay?all_receivers=1&event_name=timeout&reopen=1", "6 settled ones are sent again"},
+			{"replay", "replay?all_receivers=1&event_name=timeout&reopen=1", "6 finished ones are sent again"},
 			{"cancel", "cancel?q=status:failed", "13 deliveries are cancelled"},
 		} {
 			question := b.get("oscar", c.page)

@@ -289,12 +289,12 @@ func stateOf(now time.Time, d store.Delivery) string {
 	return stored.Waiting
 }
 
-// attemptOf returns the number of the last attempt of a settled delivery, or else of the current or next one.
+// attemptOf returns how many attempts of a delivery have started.
 func attemptOf(d store.Delivery) int {
-	if d.Status.Settled() {
-		return d.Attempts
+	if d.Status == waybill.Running {
+		return d.Attempts + 1
 	}
-	return d.Attempts + 1
+	return d.Attempts
 }
 
 // keyOf returns the key of a delivery. A task without a key has its type as its target.

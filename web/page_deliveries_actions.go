@@ -18,10 +18,10 @@ import (
 
 var deliveriesActions = []action{{
 	name: "retry", do: retry,
-	accepts: selecting(lostParam.once(), nowParam.option("Also those that wait for their next attempt"), earlyOption),
+	accepts: selecting(lostParam.once(), nowParam.option("Include deliveries that are waiting for their next attempt"), earlyOption),
 }, {
 	name: "cancel", do: cancel, Destroys: true,
-	accepts: selecting(runningParam.option("Also interrupt those that are running")),
+	accepts: selecting(runningParam.option("Also interrupt running deliveries")),
 }}
 
 var (
@@ -50,7 +50,7 @@ func (r *request) filter(ctx context.Context) (st store.Store, q query, err erro
 	switch {
 	case err != nil:
 	case q.search != nil || q.id > 0:
-		err = refuse("mark deliveries, or search with words such as status:failed")
+		err = refuse("select some deliveries, or search with a filter such as status:failed")
 	case r.Form.Has("cause"):
 		q.Status = cmp.Or(q.Status, waybill.Failed)
 		if q.IDs != nil || q.Status != waybill.Failed || q.State != "" {
@@ -113,7 +113,7 @@ func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) 
 		}
 	}
 	if a.Lost && c.Count > 0 {
-		c.Text += "; a worker that is only cut off could still be running them"
+		c.Text += "; if their worker has only lost its connection, it may still be running them"
 	}
 	c.Text += earlyText(a)
 	if warning != "" && c.Count > 0 {
@@ -138,7 +138,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	selection.ForCancel(&filter.Filter, &a)
 	a.Running = runningParam.of(r)
 	offersInterruption := !a.Running && a.DryRun && !r.api
-	onlyRuns := Change{Note: "these deliveries are running: to cancel them, choose below to interrupt their runs"}
+	onlyRuns := Change{Note: "these deliveries are running: to cancel them, choose to interrupt them below"}
 	if offersInterruption && filter.Status == waybill.Running {
 		return onlyRuns, nil
 	}

@@ -35,6 +35,9 @@ type Delivery struct {
 	*ops.DeliveryDetails
 	Caused []ops.EventName `json:"caused,omitempty"` // events that receivers of the same event fired
 	Cause  *ops.EventName  `json:"cause,omitempty"`  // of the event
+	// IdempotencyKey is the key that its receiver gets with every attempt. It is missing once the event is deleted.
+	IdempotencyKey string `json:"idempotency_key,omitempty"`
+	TraceID        string `json:"trace_id,omitempty"` // of the request that fired the event
 }
 
 func delivery(r *request) (any, error) {
@@ -52,7 +55,11 @@ func delivery(r *request) (any, error) {
 	}
 	d := &Delivery{At: now, DeliveryDetails: details}
 	if event, err := ops.Event(r.Context(), r.Store, details.EventID, false); err == nil {
-		d.Caused, d.Cause = event.Effects, event.Cause
+		d.Caused, d.Cause, d.TraceID = event.Effects, event.Cause, traceID(event.Headers)
+		if !details.Unplanned { // the key depends on the target, which isn't known yet
+			run := waybill.Delivery{Event: &waybill.Event{UID: event.UID}, Receiver: details.Receiver, Target: details.Target}
+			d.IdempotencyKey = run.IdempotencyKey()
+		}
 	} else if statusOf(err) != http.StatusNotFound {
 		return nil, err
 	}
@@ -118,8 +125,11 @@ func attempt(r *request) (any, error) {
 	if r.api {
 		return ended, nil
 	}
-	text := fmt.Sprintf("the attempt has %s", ended.Outcome)
-	if ended.Outcome == "retry" {
+	text := "the attempt was " + ended.Outcome // deferred or cancelled
+	switch ended.Outcome {
+	case "succeeded":
+		text = "the attempt succeeded"
+	case "retry", "failed":
 		text = "the attempt failed: " + ops.Brief(ended.Error)
 	}
 	return redirect(fmt.Sprintf("delivery/%d?%s", id, url.Values{"done": {text}}.Encode())), nil

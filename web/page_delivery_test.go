@@ -43,7 +43,7 @@ func TestPauseTheKeyOfADelivery(t *testing.T) {
 		}
 		b.work()
 		time.Sleep(time.Minute)
-		b.shows(b.get("oscar", "delivery/1"), 200, "Not delivered", "(by oscar at 00:00:00 UTC): test", "Resume its key")
+		b.shows(b.get("oscar", "delivery/1"), 200, "Not delivered", "(by oscar at 00:00:00 UTC): test", "Resume key")
 		b.shows(b.get("oscar", "limits"), 200, "(by oscar at 00:00:00 UTC): test", "Resume")
 		b.confirmLink("delivery/1", "resume")
 		time.Sleep(time.Minute)
@@ -57,7 +57,7 @@ func TestAReplacedDeliveryLinksToTheNewerOne(t *testing.T) {
 		b.work()
 		time.Sleep(time.Minute)
 		got := b.get("oscar", "delivery/1")
-		if !strings.Contains(got.body, `href="../delivery/2"`) || strings.Contains(got.body, "Send it again") {
+		if !strings.Contains(got.body, `href="../delivery/2"`) || strings.Contains(got.body, "Send again") {
 			t.Errorf("the page has no link to delivery 2, or offers to send the old one:\n%s", got.body)
 		}
 	})

@@ -18,7 +18,7 @@ func (b *testBundle) confirm(user, link, question string) {
 
 func TestIncomingRows(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		b.shows(b.get("rita", "incoming"), 200, "No row waits")
+		b.shows(b.get("rita", "incoming"), 200, "No waiting rows")
 		b.refuseCards()
 		b.insert("card.added", secretPayload)
 		b.insert(hostile, hostile)

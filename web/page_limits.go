@@ -16,14 +16,14 @@ var limitsSection = section{
 		accepts: []parameter{receiverParam.orEmpty()},
 	}},
 	actions: []action{{
-		name: "limit", do: setLimit, Button: "Change the limit", Single: true, SetsValues: true,
+		name: "limit", do: setLimit, Title: "Set a limit", Button: "Set limit", Single: true, SetsValues: true,
 		accepts: []parameter{
 			receiverParam.once(),
-			rateParam.option("Rate, as in 20/s or 100/m; none lifts it"),
-			burstParam.option("Burst: how many runs may start together"),
-			concurrencyParam.option("Concurrency: how many may be queued or running; none lifts it"),
-			perKeyParam.option("For each key separately"),
-			targetParam.option("Only for this key"),
+			rateParam.option("Rate (such as 20/s or 100/m, or none for no limit)"),
+			burstParam.option("Burst (how many deliveries may start at once)"),
+			concurrencyParam.option("Concurrency (how many may be queued or running, or none for no limit)"),
+			perKeyParam.option("Apply to each key separately"),
+			targetParam.option("Apply only to this key"),
 			resetParam.option("Reset to the declared values"),
 		},
 	}},
@@ -68,7 +68,8 @@ func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err erro
 				parts = append(parts, limit.InForce.String()+" for "+limit.Subject())
 			}
 		}
-		return Change{Text: "the limits of " + request.Receiver + " are now: " + strings.Join(parts, "; ")}, err
+		text := "the current limits of " + ops.ReceiverName(request.Receiver) + " are: "
+		return Change{Text: text + strings.Join(parts, "; ")}, err
 	}
 	change, err := ops.SetLimit(ctx, r.Config.Store, request, a)
 	c.Text = strings.Join(append([]string{change.Text}, change.Warnings...), "; ")

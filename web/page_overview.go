@@ -32,9 +32,10 @@ type Overview struct {
 // overviewPage adds what only the page needs. Other pages and the live updates read the Overview without it.
 type overviewPage struct {
 	*Overview
-	Totals totals       `json:"totals"`
-	Chart  *chart       `json:"chart"`
-	Stages []laneStages `json:"stages"` // in the order of the lanes
+	Installation installation `json:"installation"`
+	Totals       totals       `json:"totals"`
+	Chart        *chart       `json:"chart"`
+	Stages       []laneStages `json:"stages"` // in the order of the lanes
 }
 
 // totals are the sums of receivers.
@@ -97,12 +98,7 @@ func (o *overviewPage) SubjectOf(pause store.Pause) string {
 	if pause.Receiver != "" {
 		return ops.ReceiverName(pause.Receiver)
 	}
-	for _, lane := range o.Lanes {
-		if lane.Name == pause.Lane && lane.AsynqQueue != "" {
-			return "Queue " + lane.AsynqQueue
-		}
-	}
-	return "Lane " + pause.Lane
+	return title(cmp.Or(o.queueOf(pause.Lane), "lane "+pause.Lane))
 }
 
 // HasPauses reports whether a lane, a receiver or a key is paused.
@@ -148,7 +144,9 @@ func (r *request) withPictures(o *Overview, shown chartRange) (*overviewPage, er
 	if err != nil {
 		return nil, err
 	}
-	p := &overviewPage{Overview: o, Totals: totalsOf(o.whole.Receivers...), Stages: []laneStages{}}
+	p := &overviewPage{
+		Overview: o, Installation: r.installation, Totals: totalsOf(o.whole.Receivers...), Stages: []laneStages{},
+	}
 	for i, lane := range o.Lanes {
 		if !isUnused(lane) {
 			p.Stages = append(p.Stages, laneStages{stages[i], lane})

@@ -15,12 +15,12 @@ var overviewActions = []action{{
 	name: "dismiss", do: dismiss,
 	accepts: []parameter{textParam("kind").once(), receiverParam.once(), textParam("event_name").once(), setParam.once()},
 }, {
-	name: "prune", do: prune, role: Administer, Destroys: true,
+	name: "prune", do: prune, Title: "Delete old events", Button: "Delete events", role: Administer, Destroys: true,
 	accepts: []parameter{
 		setParam.once(), olderThanParam.once(),
-		keepParam.option("Keep settled events for this long; empty for the configured time, by default 30d"),
+		keepParam.option("Keep finished events for this long (leave it empty for the configured time, which defaults to 30d)"),
 		limitOption,
-		batchSizeParam.option("Rows in each transaction"),
+		batchSizeParam.option("Rows per transaction"),
 	},
 }}
 
@@ -32,7 +32,7 @@ var (
 
 func dismiss(ctx context.Context, r *request, a ops.Action) (_ Change, err error) {
 	kind, receiver, event := r.FormValue("kind"), r.FormValue("receiver"), r.FormValue("event_name")
-	n, which := 0, " of "+cmp.Or(receiver, "all receivers")
+	n, which := 0, " of "+cmp.Or(ops.ReceiverName(receiver), "all receivers")
 	switch {
 	case event == "":
 		n, err = ops.Dismiss(ctx, r.Config.Store, kind, receiver, a)

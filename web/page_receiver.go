@@ -23,6 +23,7 @@ type receiverPage struct {
 	*ops.ReceiverDetails
 	Problems  []ops.Problem `json:"problems"`
 	Chart     *chart        `json:"chart"`
+	RunTimes  *timesChart   `json:"run_times"`
 	Errors    []ops.Cause   `json:"errors"`               // the 5 most frequent ones in the range of the chart
 	OnFailure string        `json:"on_failure,omitempty"` // its failure event, if the dashboard's program declares one
 	Totals    totals        `json:"-"`
@@ -34,7 +35,7 @@ type receiverPage struct {
 // ShareOf returns which part of the failed attempts had an error. The page shows no count of them, because the
 // chart has one from another table, which is up to 10 seconds behind.
 func (p *receiverPage) ShareOf(cause ops.Cause) string {
-	return fmt.Sprintf("%.0f %%", max(1, 100*float64(cause.Attempts)/float64(p.failedAttempts)))
+	return fmt.Sprintf("%.0f%%", max(1, 100*float64(cause.Attempts)/float64(p.failedAttempts)))
 }
 
 const shownErrors = 5
@@ -87,6 +88,7 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 	}
 	p.Errors = append(p.Errors, causes[:min(len(causes), shownErrors)]...)
 	p.Chart = r.readChart(report, p.Key, shown)
+	p.RunTimes = r.readTimesChart(report, p.Key, shown)
 	return p, nil
 }
 

@@ -10,7 +10,9 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-var receiversSection = section{title: "Receivers", pages: []view{receiversView, receiverView}, actions: receiversActions}
+var receiversSection = section{
+	title: "Receivers", pages: []view{receiversView, receiverView, subscriptionsView}, actions: receiversActions,
+}
 
 var receiversView = view{
 	path: "/receivers", name: "receivers", answer: lastSuccesses, accepts: []parameter{quietForParam.orEmpty()},

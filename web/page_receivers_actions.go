@@ -17,16 +17,16 @@ var receiversActions = []action{{
 	name: "replay", do: replay,
 	accepts: []parameter{
 		receiverParam.repeated(), allReceiversParam.once(), laneParam.once(), eventParam.repeated(), setParam.once(),
-		newTargetsParam.option("Also to targets that were added later"),
-		reopenParam.option("Also send settled deliveries again"),
+		newTargetsParam.option("Include targets that were added later"),
+		reopenParam.option("Also send finished deliveries again"),
 		earlyOption,
 		textParam("event_name").option("Only events with this name"),
-		textParam("since").option("Only events since, as in 2d or 06:33 (UTC)"),
+		textParam("since").option("Only events since (such as 2d, or 06:33 in UTC)"),
 		limitOption,
 	},
 }, {
 	name: "pause", do: pause, Uncounted: true,
-	Hint:    "Runs that have started continue. You can interrupt them on the Running tab.",
+	Hint:    "Deliveries that are already running will continue. To interrupt them, go to Deliveries and choose Running.",
 	accepts: []parameter{laneParam.orEmpty(), receiverParam.orEmpty(), targetParam.once(), forParam.orEmpty()},
 }, {
 	name: "resume", do: resume, Uncounted: true,
@@ -75,7 +75,7 @@ func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	text := subject(a, did.Added, "missed ", strings.Join(request.Receivers, ", ")) + " created"
 	if request.Reopen {
-		text += ", and " + counted(a, did.Reopened, "settled one", "settled ones") + " sent again"
+		text += ", and " + counted(a, did.Reopened, "finished one", "finished ones") + " sent again"
 	}
 	return Change{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
 }
@@ -122,7 +122,7 @@ func resume(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	}
 	ended, err := ops.Resume(ctx, r.Store, lane, receiver, a)
 	if !ended {
-		c.Text = tense(a, "nothing changes", "nothing would change") + ", because " + text + " has no pause of its own"
+		c.Text = tense(a, "nothing changes", "nothing would change") + ", because " + text + " isn't paused itself"
 	} else if err == nil && !a.DryRun {
 		c.Count = 1
 	}

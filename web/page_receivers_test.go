@@ -30,9 +30,9 @@ func TestQuietReceivers(t *testing.T) {
 
 func TestChangeALimit(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		b.shows(b.get("rita", "limits"), 200, "No receiver has order or limits")
-		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=&target="), 200, "The limits of crm.notify are now: none for all deliveries", "New values")
-		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=1/m"), 200, "Nothing has changed yet: the limit for all deliveries of crm.notify would be rate 1/m", "Change the limit")
+		b.shows(b.get("rita", "limits"), 200, "No limits")
+		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=&target="), 200, "The current limits of crm.notify are: none for all deliveries", "New values")
+		b.shows(b.get("oscar", "limit?receiver=crm.notify&rate=1/m"), 200, "Nothing has changed yet: the limit for all deliveries of crm.notify would be rate 1/m", "Set limit")
 		for form, want := range map[string]string{
 			"receiver=crm.notify":                     "there is nothing to change",
 			"receiver=crm.notify&rate=0":              "none to lift the limit",
@@ -58,7 +58,7 @@ func TestChangeALimit(t *testing.T) {
 		b.fire(3, order)
 		b.work()
 		time.Sleep(5 * time.Second)
-		b.shows(b.get("rita", ""), 200, "OK", "2 deliveries are waiting for the rate limit of 1/m, set by oscar; more workers do not help")
+		b.shows(b.get("rita", ""), 200, "OK", "2 deliveries are waiting for the rate limit of 1/m, set by oscar; more workers won't help")
 		b.shows(b.get("rita", "sizing/crm"), 200, "more workers do not help")
 		b.shows(b.post("oscar", "api/limit", "receiver=crm.notify&reset=true&reason=over"), 200, `"count":1`)
 		time.Sleep(2 * time.Second)
@@ -150,7 +150,7 @@ func (s withoutReceivers) Info() store.Info {
 func TestListsOfErrorsStateTheirLimit(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		for _, page := range []string{"receiver?name=crm.notify&range=week", "errors?since=7d"} {
-			b.shows(b.get("rita", page), 200, "the newest 100,000 attempts of all receivers")
+			b.shows(b.get("rita", page), 200, "the latest 100,000 attempts across all receivers")
 		}
 	})
 }

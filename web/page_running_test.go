@@ -24,7 +24,7 @@ func TestRunningTab(t *testing.T) {
 			b.t.Fatal(err)
 		}
 		tab := b.get("ada", "deliveries?q=status:running")
-		if !strings.Contains(tab.body, `name="running" value="true">Cancel them`) {
+		if !strings.Contains(tab.body, `name="running" value="true">Cancel `) {
 			b.t.Error("the button does not interrupt the runs")
 		}
 		if n := strings.Count(tab.body, ">no worker<"); n != 1 {
@@ -32,7 +32,7 @@ func TestRunningTab(t *testing.T) {
 		}
 		b.shows(b.get("ada", "cancel?q=status:running&running=true"), 200, "or interrupted", "when its lease ends", "Cancel 2")
 		for _, selection := range []string{"q=status:running", fmt.Sprint("id=", claimed[0].DeliveryID)} {
-			b.shows(b.get("ada", "cancel?"+selection), 200, "Nothing will change", "choose below to interrupt", "Also interrupt")
+			b.shows(b.get("ada", "cancel?"+selection), 200, "Nothing will change", "choose to interrupt them below", "Also interrupt")
 		}
 	})
 }

@@ -131,3 +131,23 @@ func TestForgottenPauseOfAKeyHasItsButton(t *testing.T) {
 		}
 	})
 }
+
+// The relay that has fired is gone, and the dashboard's own program doesn't declare the schedule.
+func TestAScheduleLeadsToItsRuns(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.declareReport()
+		b.fire(1, order)
+		time.Sleep(59 * time.Minute)
+		end := b.work()
+		time.Sleep(15 * time.Second)
+		b.lacks(b.get("rita", "schedules"), "Show runs")
+		time.Sleep(time.Minute)
+		b.shows(b.get("rita", "schedules"), 200, "report.due Show runs")
+		end()
+		b.work()
+		time.Sleep(15 * time.Second)
+		b.serve(withoutDeclarations{b.store})
+		runs := b.get("rita", b.link(b.get("rita", "schedules"), "deliveries?q="))
+		b.shows(runs, 200, "All 1 ", "succeeded report.mail report.due")
+	})
+}

@@ -14,9 +14,9 @@ import (
 
 func TestAnEmptyOutbox(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		b.shows(b.get("rita", ""), 200, "OK", "crm.notify", "No relay or worker is running", "rita, read")
-		b.shows(b.get("rita", "deliveries"), 200, "Nothing matches")
-		b.shows(b.get("rita", "errors"), 200, "No attempt has failed")
+		b.shows(b.get("rita", ""), 200, "OK", "crm.notify", "No relay or worker is running", "rita (role: read)")
+		b.shows(b.get("rita", "deliveries"), 200, "No deliveries yet")
+		b.shows(b.get("rita", "errors"), 200, "No attempts have failed")
 		b.shows(b.get("rita", "delivery/9"), 404, "there is no delivery 9")
 		b.shows(b.get("rita", "event/9"), 404, "there is no event 9")
 		b.shows(b.get("rita", "delivery/x"), 404, "x is not an id")
@@ -32,8 +32,8 @@ func TestAnIncident(t *testing.T) {
 		b.shows(b.get("rita", ""), 200, "1 problem", "crm.notify", "503 Service Unavailable", "Show the errors")
 		b.shows(b.get("oscar", ""), 200, "Retry 3 failed")
 		b.shows(b.get("rita", "errors"), 200, "503 Service Unavailable", "crm.notify")
-		b.shows(b.get("rita", "deliveries?q=status:failed"), 200, path(failed.ID), "crm.notify", "2 of 2")
-		b.shows(b.get("rita", "delivery/"+path(failed.ID)), 200, "Not delivered to crm.notify", "attempt failed", "order.placed was fired")
+		b.shows(b.get("rita", "deliveries?q=status:failed"), 200, path(failed.ID), "crm.notify order.placed 2 finished")
+		b.shows(b.get("rita", "delivery/"+path(failed.ID)), 200, "Not delivered to crm.notify", "Attempt 2 failed", "(order.placed) was fired")
 		b.shows(b.get("rita", "event/"+path(failed.EventID)), 200, "mail.receipt", "succeeded", "crm.notify", "failed")
 		if page := b.get("rita", ""); strings.Contains(page.body, "OK: ") {
 			b.t.Error("the overview says OK during an incident")
@@ -47,7 +47,7 @@ func TestDismissFailures(t *testing.T) {
 		b.shows(b.get("oscar", ""), 200, `Dismiss`)
 		b.shows(b.get("oscar", "cancel?receiver=crm.notify&q=status:failed"), 200, "3 deliveries to crm.notify would be cancelled")
 		b.post("oscar", "cancel", "receiver=crm.notify&q=status:failed&reason=imported+by+hand")
-		b.shows(b.get("rita", ""), 200, "OK: everything is delivered in time")
+		b.shows(b.get("rita", ""), 200, "OK: everything is being delivered on time")
 	})
 }
 
@@ -82,7 +82,7 @@ func TestPauses(t *testing.T) {
 		}
 		b.shows(b.get("oscar", "retry?receiver=crm.notify"), 200, "3 deliveries to crm.notify would be sent again later, because the receiver is paused by oscar: the CRM moves")
 		b.post("oscar", "retry", "receiver=crm.notify&reason=x")
-		b.shows(b.get("rita", ""), 200, "OK: everything that is not paused is delivered in time")
+		b.shows(b.get("rita", ""), 200, "OK: everything that isn't paused is being delivered on time")
 	})
 }
 
@@ -91,7 +91,7 @@ func TestTheDatabaseDoesNotAnswer(t *testing.T) {
 		id := b.fire(1, order)
 		sqlitetest.Break(b.t, b.store)
 		for _, page := range []string{"", "deliveries", "errors", "retry", "delivery/" + path(id+1), "event/" + path(id)} {
-			b.shows(b.get("ada", page), 503, "no such table", "This did not work")
+			b.shows(b.get("ada", page), 503, "no such table", "That didn't work")
 			if json := b.get("ada", "api/"+page); json.status != 503 || !strings.HasPrefix(json.body, `{"error":"`) {
 				t.Errorf("api/%s: status %d, %s", page, json.status, json.body)
 			}

@@ -22,7 +22,7 @@ func TestARefreshKeepsWhatTheUserDoes(t *testing.T) {
 	}
 
 	page.Open(home + "deliveries")
-	page.WaitFor("up to date")
+	page.WaitFor("Up to date")
 	page.Eval(`window.link = document.querySelector("#delivery-20 a"); link.focus(); link.scrollIntoView();
 		window.before = link.getBoundingClientRect().top`)
 	b.fire(1, order)
@@ -30,16 +30,16 @@ func TestARefreshKeepsWhatTheUserDoes(t *testing.T) {
 	check("the focus", `document.activeElement === link && link.textContent === "20"`)
 	check("the scroll position", `scrollY > 0 && Math.abs(link.getBoundingClientRect().top - before) < 2`)
 
-	page.Click("Mark delivery 1")
+	page.Click("Select delivery 1")
 	b.fire(30, order) // the marked row would leave the page
-	page.WaitFor("paused while you select")
+	page.WaitFor("Updates paused while you select")
 	check("the marks", `document.querySelectorAll("main :checked").length === 1`)
 
 	page.Open(home + "deliveries")
-	page.WaitFor("up to date")
+	page.WaitFor("Up to date")
 	page.Eval(`getSelection().selectAllChildren(document.querySelector("tbody tr")); window.before = String(getSelection())`)
 	b.fire(1, order)
-	page.WaitFor("paused while you select")
+	page.WaitFor("Updates paused while you select")
 	check("the selected text", `before !== "" && String(getSelection()) === before`)
 
 	check("open details", `{

@@ -20,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -53,8 +54,12 @@ var templates = func() map[string]*template.Template {
 
 // functions are available in every template. For something that only one page needs, add a method to its data instead.
 var functions = template.FuncMap{
-	"span":     func(seconds float64) string { return ops.Span(time.Duration(seconds * float64(time.Second))) },
-	"since":    func(now, at time.Time) string { return ops.Span(now.Sub(at)) },
+	"span":     span,
+	"precise":  preciseSpan,
+	"since":    since,
+	"count":    words.Count[int],
+	"spaced":   strings.NewReplacer("_", " ").Replace,
+	"join":     strings.Join,
 	"clock":    func(now, at time.Time) string { return ops.Clock(at, now) },
 	"iso":      func(at time.Time) string { return at.UTC().Format(time.RFC3339) },
 	"number":   number,
@@ -66,7 +71,7 @@ var functions = template.FuncMap{
 	"to":       toReceiver,
 	"words":    searchWords,
 	"spans":    func() []errorSpan { return errorSpans },
-	"title":    func(word string) string { return strings.ToUpper(word[:1]) + word[1:] },
+	"title":    title,
 	"process":  ops.ProcessName,
 	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
 	"hidden":   hiddenFields,
@@ -84,6 +89,7 @@ var functions = template.FuncMap{
 	"isRetry":      isRetry,
 	"attempt":      attemptOf,
 	"key":          keyOf,
+	"traceID":      traceID,
 	"payload":      formatPayload,
 	"row":          func(p page, value any) row { return row{p, value} },
 
@@ -111,6 +117,10 @@ type page struct {
 	Error   template.HTML
 	Status  int
 	Refresh bool // the page changes by itself
+
+	Back         string // where a user who doesn't confirm the Action came from
+	Installation installation
+	traceURL     string
 }
 
 // Operates reports whether the page has the buttons of an operator.
@@ -159,8 +169,12 @@ func (r *request) write(w http.ResponseWriter, data any, err error) {
 func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	p := page{
 		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.search(), Done: r.FormValue("done"), Data: data,
-		Action:  r.view.action,
+		Action: r.view.action, Installation: r.installation, traceURL: r.TraceURL,
 		Refresh: r.Method == http.MethodGet && r.view.action == nil, // an action has fields to fill in
+	}
+	if p.Action != nil {
+		path, query := r.pageBefore()
+		p.Back = strings.TrimSuffix(p.Root+path+"?"+query.Encode(), "?")
 	}
 	name := r.view.name
 	status := statusOf(err)
@@ -223,6 +237,32 @@ func statusOf(err error) int {
 	return http.StatusServiceUnavailable // usually the database does not answer
 }
 
+func title(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+
+// span writes a number of seconds. It never rounds a measured time down to "0 ms", which would look like a missing one.
+func span(seconds float64) string {
+	if seconds < 0.001 {
+		return "<1 ms"
+	}
+	return ops.Span(time.Duration(seconds * float64(time.Second)))
+}
+
+// preciseSpan is span with a decimal for a few seconds, because 1.1 s and 1.9 s are very different run times.
+func preciseSpan(seconds float64) string {
+	if seconds >= 1 && seconds < 9.95 {
+		return fmt.Sprintf("%.1f s", seconds)
+	}
+	return span(seconds)
+}
+
+// since writes how long ago something began, or a dash if it hasn't.
+func since(now, at time.Time) string {
+	if at.IsZero() || at.After(now) {
+		return "–"
+	}
+	return span(now.Sub(at).Seconds())
+}
+
 // number writes an integer with commas between thousands, as the texts of problems do.
 func number(value any) string {
 	if pointer, ok := value.(*int); ok && pointer != nil {
@@ -241,6 +281,8 @@ func rate(value any) string {
 	switch {
 	case !ok:
 		return "–"
+	case perMinute > 0 && perMinute < 0.05:
+		return "<0.1"
 	case perMinute > 0 && perMinute < 9.95:
 		return fmt.Sprintf("%.1f", perMinute)
 	}

@@ -84,7 +84,7 @@ func TestTheListShowsCountsRetriesAndTimes(t *testing.T) {
 		b.fire(1, order)
 		list := b.get("rita", "deliveries")
 		b.shows(list, 200, "All 4 Failed 0 Retrying 1 Waiting 2 Scheduled 0 Running 0 Succeeded 1 Cancelled 0",
-			"retrying crm.notify order.placed 2 of 2", "waiting crm.notify order.placed 1 of 2")
+			"retrying crm.notify order.placed 1 of 2", "waiting crm.notify order.placed 0 of 2")
 		if want := `<time datetime="2000-01-01T00:00:00Z" title="2000-01-01 00:00:00 UTC">`; !strings.Contains(list.body, want) {
 			t.Errorf("the list has no exact time %s:\n%s", want, list.body)
 		}

@@ -264,6 +264,6 @@ func TestManyReceivers(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.handler = http.StripPrefix("/waybill", b.handler)
-		b.shows(b.get("rita", ""), 200, "r1999", "r0498", "1,500 more receivers have less to do")
+		b.shows(b.get("rita", ""), 200, "r1999", "r0498", "1,500 less busy receivers")
 	})
 }

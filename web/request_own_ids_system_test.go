@@ -27,7 +27,7 @@ func TestCancelByOwnIDs(t *testing.T) {
 		}
 		b.shows(cancel(`dedupe_key:""`), 400, "has no value")
 		b.shows(cancel("status:pending dedupe_key:other"), 404, "no matching event has")
-		b.shows(cancel("k"), 400, "can mean several things")
+		b.shows(cancel("k"), 400, "is ambiguous")
 		b.confirm("oscar", "cancel?q=dedupe_key:k", "2 deliveries would be cancelled")
 
 		const remedy = "bridge incoming delete 1"

@@ -75,7 +75,7 @@ func TestActionsAreRecorded(t *testing.T) {
 		}
 		b.down.Store(false)
 		for _, c := range []struct{ path, form, next, done string }{
-			{"delivery/" + path(failed.ID) + "/attempt", "", "/waybill/delivery/" + path(failed.ID), "the attempt has succeeded"},
+			{"delivery/" + path(failed.ID) + "/attempt", "", "/waybill/delivery/" + path(failed.ID), "the attempt succeeded"},
 			{"pause", "receiver=crm.notify&reason=down&for=1h", "/waybill/", "crm.notify is paused"},
 			{"resume", "receiver=crm.notify&reason=up", "/waybill/", "crm.notify is resumed"},
 			{"retry", "receiver=crm.notify&reason=up&back=errors", "/waybill/errors", "2 deliveries to crm.notify are sent again"},
@@ -97,7 +97,7 @@ func TestActionsAreRecorded(t *testing.T) {
 			t.Errorf("recorded actions (-want +got):\n%s", diff)
 		}
 		page := b.get("oscar", "delivery/"+path(failed.ID))
-		b.shows(page, 200, "with the same error 9 min ago retry by oscar: retry now", "s ago succeeded", "Send it again")
+		b.shows(page, 200, "with the same error 9 min ago Retry by oscar: retry now", "s ago Attempt 1 succeeded", "Send again")
 		b.shows(b.post("oscar", "delivery/"+path(failed.ID)+"/attempt", ""), 400, "has succeeded") // not twice by one click
 		b.shows(b.get("oscar", "retry?q=status:succeeded&id="+path(failed.ID)), 200, "1 delivery would be sent again")
 	})

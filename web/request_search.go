@@ -44,7 +44,8 @@ type query struct {
 func (r *request) search() string {
 	text := r.FormValue("q")
 	_, searches := r.view.parameters()["q"]
-	if key := r.FormValue("receiver"); searches && key != "" && !slices.Contains(splitWords(text), "receiver:"+key) {
+	key := r.FormValue("receiver")
+	if searches && key != "" && !slices.Contains(splitWords(text), splitWords(toReceiver(key))[0]) {
 		return strings.TrimSpace(toReceiver(key) + " " + text)
 	}
 	return text
@@ -54,7 +55,7 @@ func (r *request) search() string {
 func (r *request) query(now time.Time) (query, error) {
 	q, err := r.plainQuery(r.search(), now)
 	if err == nil && q.plain != "" {
-		err = refuse("%q can mean several things: write a word such as %s", q.plain, searchWord("target", q.plain))
+		err = refuse("%q is ambiguous: use a filter such as %s", q.plain, searchWord("target", q.plain))
 	}
 	return q, err
 }
@@ -109,10 +110,10 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			continue
 		}
 		q.named = append(q.named, searchWord(name, value))
-		if earlier, repeated := seen[name]; repeated && earlier != word {
+		if earlier, repeated := seen[name]; repeated && earlier != searchWord(name, value) {
 			return bad("%s and %s exclude each other: remove one", earlier, word)
 		}
-		seen[name] = word
+		seen[name] = searchWord(name, value)
 		switch name {
 		case "status":
 			status, state, err := stored.ParseStatus(value)
@@ -167,12 +168,15 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 }
 
 func meansNothing(word string) error {
-	return refuse("%q means nothing here: write an id, a word such as %s, or key=value of a payload",
+	return refuse("nothing is called %q: search for an id, a filter such as %s, or key=value in a payload",
 		word, strings.Join(otherWords, ", "))
 }
 
 // searchWord returns a word such as target:acme, or target:"customer 42".
 func searchWord(name, value string) string {
+	if queue := stored.AsynqQueue(value); name == "receiver" && queue != "" { // its key is internal
+		name, value = "queue", queue
+	}
 	if strings.ContainsAny(value, ` "`) {
 		value = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
 	}
@@ -184,12 +188,18 @@ func toReceiver(key string) string { return searchWord("receiver", key) }
 
 // has reports whether a query has a word with a name.
 func (q query) has(name string) bool {
-	return slices.ContainsFunc(q.named, func(word string) bool { return strings.HasPrefix(word, name+":") })
+	return slices.ContainsFunc(q.named, hasName(name))
+}
+
+func hasName(name string) func(word string) bool {
+	return func(word string) bool {
+		return strings.HasPrefix(word, name+":") || (name == "receiver" && strings.HasPrefix(word, "queue:"))
+	}
 }
 
 // with returns the named words of a query, with a word in place of the one with its name. An empty value removes it.
 func (q query) with(name, value string) string {
-	all := slices.DeleteFunc(slices.Clone(q.named), func(word string) bool { return strings.HasPrefix(word, name+":") })
+	all := slices.DeleteFunc(slices.Clone(q.named), hasName(name))
 	if value != "" {
 		all = append(all, searchWord(name, value))
 	}

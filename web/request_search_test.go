@@ -46,17 +46,17 @@ func TestAPlainWordFindsWhatItNames(t *testing.T) {
 			if field := `value="` + strings.ReplaceAll(want, `"`, "&#34;") + `"`; !strings.Contains(got.body, field) {
 				b.t.Errorf("the search for %s has the status %d, and is not %s:\n%s", typed, got.status, want, got.text())
 			}
-			if got, want := strings.Count(got.body, "Mark delivery"), strings.Count(explicit.body, "Mark delivery"); got != want {
+			if got, want := strings.Count(got.body, "Select delivery"), strings.Count(explicit.body, "Select delivery"); got != want {
 				b.t.Errorf("the search for %s finds %d deliveries, want %d", typed, got, want)
 			}
 		}
 		b.shows(b.searchFor("acm"), 200, "Key acme ", "Key acme-eu")
 		b.shows(b.searchFor("receiver:crm.notify hooks.send"), 200, "Nothing matches receiver:crm.notify hooks.send")
-		b.shows(b.get("rita", "api/deliveries?q=status:failed+succeeded"), 400, "means nothing here")
+		b.shows(b.get("rita", "api/deliveries?q=status:failed+succeeded"), 400, "nothing is called")
 		b.shows(b.searchFor("globex"), 200, "Nothing matches globex")
 		b.shows(b.get("rita", "api/deliveries?q=acme"), 200, `"target":"acme"`)
 		b.shows(b.get("rita", "api/deliveries?q=acm"), 400, "target:acme, target:acme-eu")
-		b.shows(b.get("rita", "api/deliveries?q=stauts:failed"), 400, "means nothing here")
+		b.shows(b.get("rita", "api/deliveries?q=stauts:failed"), 400, "nothing is called")
 		// The meaning of a word can change between the question and the action.
 		b.shows(b.post("oscar", "api/cancel", "q=receiver:hooks.send+acme&reason=x"), 400, "target:acme")
 	})

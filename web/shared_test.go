@@ -92,7 +92,7 @@ func TestWatchersShareTheirReads(t *testing.T) {
 
 func TestPagesAreNoOlderThanTheOverview(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		b.shows(b.get("rita", "deliveries"), 200, "Nothing matches")
+		b.shows(b.get("rita", "deliveries"), 200, "No deliveries yet")
 		b.fire(1, order)
 		b.shows(b.get("rita", "api/"), 200, `"owed":2`)
 		b.shows(b.get("rita", "deliveries"), 200, "crm.notify")

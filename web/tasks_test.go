@@ -46,10 +46,10 @@ func TestAllUsersSeeTheTypesAndIDsOfTasks(t *testing.T) {
 			b.shows(list, 200, "queue bulk email:send")
 			b.lacks(list, "waybill.asynq", "email:send email:send")
 			b.shows(task, 200, "Task type email:send Task id task-a")
-			b.lacks(task, "Pause its key")
+			b.lacks(task, "Pause key")
 			b.shows(b.get(user, "api/deliveries"), 200, `"task_type":"email:send"`, `"task_id":"task-b"`)
 			for _, page := range []string{"", "receiver?name=waybill.asynq.bulk"} {
-				b.shows(b.get(user, page), 200, "Task types of queue bulk", "email:send 2 0 0 0 0")
+				b.shows(b.get(user, page), 200, "Task types in queue bulk", "email:send 2 0 0 0 0")
 			}
 			b.shows(b.get(user, "sizing/asynq-bulk"), 200, "Slots and leases of the queue bulk")
 		}
@@ -65,9 +65,9 @@ func TestTheNameOfAQueueIsAReceiver(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.enqueueTasks()
 		for _, name := range []string{"bulk", "queue+bulk", "waybill.asynq.bulk"} {
-			b.shows(b.get("rita", "receiver?name="+name), 200, "Task types of queue bulk")
-			b.shows(b.get("rita", "errors?receiver="+name), 200, "Why attempts to queue bulk have failed")
-			b.shows(b.get("rita", "limits?receiver="+name), 200, "Limits of queue bulk")
+			b.shows(b.get("rita", "receiver?name="+name), 200, "Task types in queue bulk")
+			b.shows(b.get("rita", "errors?receiver="+name), 200, "Errors for queue bulk")
+			b.shows(b.get("rita", "limits?receiver="+name), 200, "Limits for queue bulk")
 			b.shows(b.post("oscar", "api/pause", "reason=x&receiver="+name), 200, "queue bulk is paused")
 			b.shows(b.post("oscar", "api/resume", "reason=x&receiver="+name), 200, "queue bulk is resumed")
 		}

@@ -5,6 +5,9 @@
 //	dashboard, err := web.New(web.Config{Store: store, Queue: queue, Who: currentUser})
 //	mux.Handle("/waybill/", http.StripPrefix("/waybill", dashboard))
 //
+// Every page names the store's database and namespace. Set Config.Label to add a word such as "production", and
+// Config.TraceURL to link each delivery to its trace.
+//
 // The pages work without JavaScript. Everything that they show is also available as JSON under /api, as described in
 // openapi.yaml. To get the same data in Go, use package [ops].
 //
@@ -40,6 +43,10 @@ type Config struct {
 	// Who returns the user of a request. false asks for a login with basic authentication.
 	Who    func(r *http.Request) (User, bool)
 	Logger *slog.Logger
+	// Label names the installation at the top of every page, next to its database and namespace, as in "production".
+	Label string
+	// TraceURL turns trace ids into links, as in "https://jaeger.example/trace/{trace_id}". Every user can see it.
+	TraceURL string
 }
 
 // User is who sends a request.
@@ -70,13 +77,17 @@ type dashboard struct {
 	shared      shared
 	texts       concealedTexts
 
-	histories ops.Histories
+	installation installation
+	histories    ops.Histories
 }
 
 // New returns the dashboard. It works below any path if the path is stripped.
 func New(config Config) (http.Handler, error) {
 	if config.Store == nil || config.Who == nil {
 		return nil, errors.New("web: Config.Store and Config.Who are required")
+	}
+	if err := checkTraceURL(config.TraceURL); err != nil {
+		return nil, err
 	}
 	var router http.ServeMux
 	for pattern, handler := range newDashboard(config).routes() {
@@ -87,7 +98,7 @@ func New(config Config) (http.Handler, error) {
 }
 
 func newDashboard(config Config) *dashboard {
-	d := &dashboard{Config: config, unconcealed: config.Store}
+	d := &dashboard{Config: config, unconcealed: config.Store, installation: installationOf(config)}
 	d.Store = conceal(d.unconcealed, nil)
 	d.Logger = cmp.Or(d.Logger, slog.Default())
 	return d
@@ -122,7 +133,7 @@ func (d *dashboard) routes() map[string]http.HandlerFunc {
 
 func (d *dashboard) unknownPage(w http.ResponseWriter, r *http.Request) {
 	if user, known := d.user(w, r); known {
-		err := fail(http.StatusNotFound, "there is no page %s: correct the address", r.PathValue("page"))
+		err := fail(http.StatusNotFound, "there is no page %s: check the address", r.PathValue("page"))
 		d.newRequest(r, user, view{}, asPage).write(w, nil, err)
 	}
 }
@@ -165,7 +176,7 @@ func (d *dashboard) user(w http.ResponseWriter, r *http.Request) (user User, kno
 	user, known = d.Who(r)
 	if !known {
 		w.Header().Set("WWW-Authenticate", `Basic realm="Waybill", charset="UTF-8"`)
-		http.Error(w, "log in first; a dashboard without users answers only to localhost, and to no proxy",
+		http.Error(w, "log in first; if the dashboard has no users, it only accepts requests that go directly to localhost",
 			http.StatusUnauthorized)
 	}
 	return user, known

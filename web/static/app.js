@@ -27,11 +27,11 @@ async function refresh() {
     // An element that has moved has lost the focus.
     (focused.isConnected ? focused : counterpart(focused, main))?.focus({ preventScroll: true });
     document.title = page.title;
-    show("good", "up to date");
+    show("good", "Up to date");
     document.dispatchEvent(new Event("refreshed"));
   } catch {
     outdated = true;
-    show("bad", "the dashboard does not answer");
+    show("bad", "Can't reach the dashboard");
   } finally {
     refreshing = false;
   }
@@ -42,13 +42,13 @@ function show(tone, text) {
   live.textContent = text;
 }
 
-// holds reports whether the page must stay as it is, because the user has marked rows or selected text, or
-// has the focus on something that the next page lacks. Without its marked rows, a button would act on all rows.
+// holds reports whether the page must stay as it is, because the user has selected rows or selected text, or
+// has the focus on something that the next page lacks. Without its selected rows, a button would act on all rows.
 function holds(main, next) {
   const focused = document.activeElement;
   const losesFocus = next && focused.matches("main :is(a, button, input, summary)") && !counterpart(focused, next);
   const held = losesFocus || main.querySelector("input[type=checkbox]:checked") || String(getSelection()) !== "";
-  if (held) show("warn", "paused while you select");
+  if (held) show("warn", "Updates paused while you select");
   return held;
 }
 
@@ -123,13 +123,31 @@ function disable(button, text) {
 document.addEventListener("submit", (event) => {
   const button = event.target.querySelector("button[data-waits]");
   if (button) document.querySelector("main").removeAttribute("data-refresh");
-  disable(button, "Waiting for the answer…");
+  disable(button, "Waiting for the result…");
 });
 
 // After a change of the selection, the announced action is not what the user wants.
 document.getElementById("options")?.addEventListener("input", () => {
-  disable(document.querySelector("form[method=post] button"), "Count first");
+  disable(document.querySelector("form[method=post] button"), "Update the preview first");
 });
+
+// "Select all" checks the rows of its list, and shows whether all or only some of them are checked.
+document.addEventListener("change", ({ target }) => {
+  const all = target.form?.querySelector("[data-select-all]");
+  if (!all) return;
+  const rows = [...target.form.querySelectorAll("input[name=id]")];
+  if (target === all) for (const row of rows) row.checked = all.checked;
+  all.checked = rows.every((row) => row.checked);
+  all.indeterminate = !all.checked && rows.some((row) => row.checked);
+});
+
+// On a phone, a row of tabs scrolls sideways, so the current tab could be out of sight.
+for (const tab of document.querySelectorAll("nav > [aria-current]")) {
+  const row = tab.parentElement;
+  const center = () => { row.scrollLeft = tab.offsetLeft - row.offsetLeft - (row.clientWidth - tab.offsetWidth) / 2; };
+  center();
+  new ResizeObserver(center).observe(row);
+}
 
 // The search completes the last word. It asks once for the receivers.
 const search = document.getElementById("q");
@@ -141,8 +159,9 @@ function complete() {
   offers.replaceChildren(...words.map((word) => new Option("", typed + word)));
 }
 
-function receiverWord({ receiver }) {
-  return /[ "]/.test(receiver) ? `receiver:"${receiver.replaceAll('"', '""')}"` : `receiver:${receiver}`;
+function receiverWord({ receiver, asynq_queue }) {
+  const [name, value] = asynq_queue ? ["queue", asynq_queue] : ["receiver", receiver];
+  return /[ "]/.test(value) ? `${name}:"${value.replaceAll('"', '""')}"` : `${name}:${value}`;
 }
 
 search.addEventListener("input", complete);
