@@ -20,9 +20,9 @@ func (a *app) processesCommand() *cobra.Command {
 		Short: "List the relays and workers, and how they differ",
 		Long: `List the relays and workers, and how they differ.
 
-RECEIVERS identifies the declared receivers and their options. It is the same for all
-processes that have the same release and the same receivers file. DIFFERS compares a process
-with those that share a receiver with it. Differences are normal during a deployment.`,
+A program has one row for each of its relays and workers. RECEIVERS is the number of
+receivers that it declares. A row is marked DIFFERS if its receivers or their options are
+different from those of similar processes, which is normal during a deployment.`,
 		Example: "  bridge processes",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		report, err := ops.Status(cmd.Context(), st, nil)
@@ -52,7 +52,7 @@ func printProcesses(out io.Writer, report *ops.Report) {
 			up, busy = "-", "-"
 		}
 		table.add(ops.ProcessName(process.ID), process.Kind, strings.Join(process.Lanes, " "), slots, busy, up,
-			cmp.Or(process.Version, "-"), process.Digest, processNote(report, process))
+			cmp.Or(process.Version, "-"), len(process.Receivers), processNote(report, process))
 	}
 	table.print(out)
 }

@@ -83,9 +83,9 @@ mail.receipt  -       5,170          2        0         0       0       -       
 func TestPrintProcesses(t *testing.T) {
 	t.Parallel()
 	const want = `PROCESS   KIND    LANES     SLOTS  BUSY      UP  VERSION  RECEIVERS
-relay-1   relay   crm           -     -  21 min   v0.2.0     77c0de  DIFFERS: lacks mail.receipt; QUEUE DOWN: connection refused
-worker-1  worker  crm mail     20     1  21 min   v0.2.0     a41f09  no heartbeat for 22 s; after a kill, its runs would wait for their leases
-relay-2   relay   mail          -     -       -   v0.2.0     a41f09  ENDED: no heartbeat since 06:39:36, it was killed or cannot write to the database
+relay-1   relay   crm           -     -  21 min   v0.2.0          0  DIFFERS: lacks mail.receipt; QUEUE DOWN: connection refused
+worker-1  worker  crm mail     20     1  21 min   v0.2.0          0  no heartbeat for 22 s; after a kill, its runs would wait for their leases
+relay-2   relay   mail          -     -       -   v0.2.0          0  ENDED: no heartbeat since 06:39:36, it was killed or cannot write to the database
 `
 	var out strings.Builder
 	printProcesses(&out, incident())

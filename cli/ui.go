@@ -19,13 +19,21 @@ import (
 // uiFlags configure the dashboard.
 type uiFlags struct {
 	listen, users, header string
+	label, traceURL       string
 }
+
+const (
+	labelUsage    = "`text` at the top of every dashboard page, such as production"
+	traceURLUsage = "`URL` for links to traces, with {trace_id} in place of the id"
+)
 
 // add adds the flags to a command that has another purpose. There is no dashboard by default.
 func (f *uiFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.listen, "ui", "", "also serve the dashboard at `host:port`; see 'bridge ui'")
 	flags.StringVar(&f.users, "ui-users", "", "`file` with the dashboard's users and roles")
-	fromEnv(flags, "ui", "ui-users")
+	flags.StringVar(&f.label, "ui-label", "", labelUsage)
+	flags.StringVar(&f.traceURL, "ui-trace-url", "", traceURLUsage)
+	fromEnv(flags, "ui", "ui-users", "ui-label", "ui-trace-url")
 }
 
 func (a *app) uiCommand() *cobra.Command {
@@ -33,16 +41,18 @@ func (a *app) uiCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ui",
 		Short: "Serve the dashboard",
-		Long: `Serve the dashboard, until SIGTERM or SIGINT.
+		Long: `Serve the dashboard until you stop it with SIGTERM or SIGINT.
 
-It shows what status shows, and has buttons for retry, cancel, replay, pause and resume.
+The dashboard shows the same problems as 'bridge status', with buttons to retry, cancel,
+replay, pause and resume.
 
-Without a login it only listens on this machine, and every user is an administrator. For
-other addresses, set --users to a file with lines such as ann:operate:HASH. The roles are
-read, operate and administer, and operate+payloads may also see payloads. The program
-htpasswd -nB makes the hashes.`,
+Without a login, everyone is an administrator, so it only listens on this machine. To share
+it, pass --users a file with lines such as ann:operate:HASH, and create the hashes with
+htpasswd -nB. The roles are read, operate and administer. To let a user see payloads, add
++payloads to the role.`,
 		Example: `  bridge ui
-  bridge ui --listen :8080 --users users.txt
+  bridge ui --listen :8080 --users users.txt --label production
+  bridge ui --trace-url 'https://jaeger.example/trace/{trace_id}'
   bridge ui --user-header X-Forwarded-User     # behind a proxy on this machine`,
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{service: "true", globalsInHelp: serviceFlags},
@@ -61,9 +71,13 @@ htpasswd -nB makes the hashes.`,
 	cmd.Flags().StringVar(&f.users, "users", "", "`file` with the users and roles")
 	cmd.Flags().StringVar(&f.header, "user-header", "",
 		"`name` of a proxy's header with the user, who gets the role operate")
+	cmd.Flags().StringVar(&f.label, "label", "", labelUsage)
+	cmd.Flags().StringVar(&f.traceURL, "trace-url", "", traceURLUsage)
 	a.addKeepFlag(cmd.Flags())
 	fromVariables(cmd.Flags(), "listen", "WAYBILL_UI")
 	fromVariables(cmd.Flags(), "users", "WAYBILL_UI_USERS")
+	fromVariables(cmd.Flags(), "label", "WAYBILL_UI_LABEL")
+	fromVariables(cmd.Flags(), "trace-url", "WAYBILL_UI_TRACE_URL")
 	return cmd
 }
 
@@ -121,14 +135,16 @@ func (a *app) serveUI(cmd *cobra.Command, f uiFlags) error {
 	if err != nil {
 		return err
 	}
-	return a.serveWeb(cmd, f.listen, web.Config{Store: st, Queue: queue, Who: who, Logger: a.log})
+	return a.serveWeb(cmd, f.listen, web.Config{
+		Store: st, Queue: queue, Who: who, Logger: a.log, Label: f.label, TraceURL: f.traceURL,
+	})
 }
 
 // serveWeb prints the address of the dashboard and serves it until the command ends.
 func (a *app) serveWeb(cmd *cobra.Command, listen string, config web.Config) error {
 	handler, err := web.New(config)
 	if err != nil {
-		return err
+		return usagef("%v", err)
 	}
 	listener, err := net.Listen("tcp", listen)
 	if err != nil {

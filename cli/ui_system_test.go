@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"io"
 	"net/http"
 	"os"
 	"regexp"
@@ -56,4 +57,22 @@ func TestDashboardUsesTheCurrentUsers(t *testing.T) {
 	if n := strings.Count(stderr.String(), "line 1"); n != 1 {
 		t.Errorf("%d warnings of the wrong file, want 1: %s", n, stderr)
 	}
+}
+
+func TestDashboardGetsItsLabelAndTraceURL(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	stderr, _ := b.start("ui", "--listen", "127.0.0.1:0", "--label", "production")
+	address := regexp.MustCompile(`http://\S+`)
+	poll.Until(t, "the address", func() bool { return address.MatchString(stderr.String()) })
+	request, _ := http.NewRequest("GET", address.FindString(stderr.String())+"/api/", nil)
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), `"label":"production"`) {
+		t.Errorf("the overview doesn't have the label: %s", body)
+	}
+	b.fails(2, []string{"doesn't contain {trace_id}"}, "ui", "--listen", "127.0.0.1:0", "--trace-url", "https://traces.example")
 }
