@@ -40,12 +40,13 @@ func TestAnIdleProcessSendsFewStatements(t *testing.T) {
 			return n
 		}
 
-		time.Sleep(10 * time.Second)
+		time.Sleep(quietAfter + time.Second)
 		before := sent()
 		const period = 30 * time.Second // longer than idleTime, together with the start
 		time.Sleep(period)
+		// The subscriber costs one statement a second, on top of the 8 that an idle process may send.
 		rate := (sent() - before) / period.Seconds()
-		if others := pools.transactions.Stats().OpenConnections; rate > 25 || others > 0 {
+		if others := pools.transactions.Stats().OpenConnections; rate > 9 || others > 0 {
 			t.Errorf("it sends %.1f statements a second, and uses %d further connections", rate, others)
 		}
 		t.Logf("%.1f statements a second", rate)

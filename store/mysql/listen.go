@@ -1,11 +1,11 @@
 package mysql
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
@@ -22,20 +22,50 @@ import (
 // new placeholders and incoming rows. It notifies a lane if one of them is new.
 
 const (
-	watchEvery  = 70 * time.Millisecond // with the polls, an idle process stays below 25 statements a second
 	watchedTime = 10 * time.Second
 	watchedRows = 100 // of a lane; with more, each look notifies it
+)
+
+// Unless the program has set an interval, the watch slows down when it has seen no new row for quietAfter. That saves an
+// idle process about two thirds of its statements.
+const (
+	watchEvery = 70 * time.Millisecond
+	quietEvery = 600 * time.Millisecond
+	quietAfter = 10 * time.Second
 )
 
 // notifier brings notifications to the listeners of this process.
 type notifier struct {
 	listeners rows.Listeners
-	interval  time.Duration
+	interval  time.Duration // 0 unless the program has set it
 	lookNow   clock.Signal
+	busyAt    atomic.Pointer[time.Time] // when this process last wrote or found a new row
 }
 
 func newNotifier(interval time.Duration) *notifier {
-	return &notifier{interval: max(cmp.Or(interval, watchEvery), time.Millisecond), lookNow: clock.NewSignal()}
+	n := &notifier{interval: interval, lookNow: clock.NewSignal()}
+	n.busyAt.Store(new(time.Now()))
+	return n
+}
+
+// gap returns the time until the next look.
+func (n *notifier) gap() time.Duration {
+	switch {
+	case n.interval != 0:
+		return max(n.interval, time.Millisecond)
+	case time.Since(*n.busyAt.Load()) >= quietAfter:
+		return quietEvery
+	}
+	return watchEvery
+}
+
+// expectRows brings a slow watch back to its usual pace. A transaction of the program calls it before its commit, because
+// database/sql doesn't report that.
+func (n *notifier) expectRows() {
+	before := n.gap()
+	if n.busyAt.Store(new(time.Now())); n.gap() < before {
+		n.lookNow.Send()
+	}
 }
 
 // committed follows a commit of the store. It notifies the lanes, because the watch cannot find what has changed there.
@@ -64,7 +94,7 @@ func (d *database) watch(ctx context.Context, notify func(lane string)) error {
 		return err
 	}
 	notify("")
-	for d.notifier.lookNow.Wait(ctx, d.notifier.interval) {
+	for d.notifier.lookNow.Wait(ctx, d.notifier.gap()) {
 		found, err := d.look(ctx)
 		if err != nil {
 			return err
@@ -72,6 +102,7 @@ func (d *database) watch(ctx context.Context, notify func(lane string)) error {
 		for lane, due := range found {
 			isNew := func(row dueRow) bool { return !slices.Contains(seen[lane], row) }
 			if len(due) >= watchedRows || slices.ContainsFunc(due, isNew) {
+				d.notifier.busyAt.Store(new(time.Now()))
 				notify(lane)
 			}
 		}

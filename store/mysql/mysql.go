@@ -57,7 +57,8 @@ type Options struct {
 	MaxConns int
 
 	// NotifyInterval is how often a process with relays looks for new deliveries, with one statement. After the store's
-	// own commits, as in FireNow, it looks at once. Defaults to 70ms, and is at least 1ms.
+	// own commits, as in FireNow, it looks at once. By default it looks every 70ms, and slows down to every 600ms after
+	// 10s without a new delivery. An interval that you set always applies, and is at least 1ms.
 	NotifyInterval time.Duration
 
 	// Keep is how long relays keep events and their history after the last delivery has settled.

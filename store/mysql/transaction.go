@@ -226,7 +226,10 @@ func (d *database) savepoint(ctx context.Context, f func(*step) error) error {
 		return err
 	}
 	d.bound.notified = append(d.bound.notified, s.notified...)
-	d.bound.addsRows = d.bound.addsRows || s.addsRows
+	if s.addsRows {
+		d.bound.addsRows = true
+		d.notifier.expectRows()
+	}
 	return nil
 }
 

@@ -47,7 +47,7 @@ type Next struct {
 	newLimits        bool
 }
 
-// NextTurn returns the next work of a receiver with order or limits.
+// NextTurn returns the next work of a receiver, as a peek has found it.
 func NextTurn(receiver string, at, now time.Time, newLimits bool) Next {
 	return Next{receiver: receiver, availableAt: at, now: now, newLimits: newLimits}
 }
