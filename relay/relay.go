@@ -141,7 +141,7 @@ type queue struct {
 	switcher   backend.Switcher
 	diverter   diverter
 	pauser     pauser
-	sleeper    sleeper
+	gatherer   gatherer
 }
 
 func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) queue {
@@ -152,7 +152,7 @@ func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) 
 	q.switcher = optional[backend.Switcher](given)
 	q.diverter = optional[diverter](given)
 	q.pauser = optional[pauser](given)
-	q.sleeper = optional[sleeper](given)
+	q.gatherer = optional[gatherer](given)
 	return q
 }
 

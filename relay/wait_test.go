@@ -91,18 +91,18 @@ func TestNotifiedRelayStopsLooking(t *testing.T) {
 	})
 }
 
-type sleepingQueue struct {
+type gatheringQueue struct {
 	*testQueue
-	sleep time.Duration
+	length time.Duration
 }
 
-func (q sleepingQueue) WorkerSleep() time.Duration { return q.sleep }
+func (q gatheringQueue) GatherFor(int) time.Duration { return q.length }
 
-func TestRowsGatherWhileWorkersSleep(t *testing.T) {
-	for sleep, want := range map[time.Duration]int{time.Minute: 11, time.Second: 11, 300 * time.Millisecond: 35, time.Millisecond: 100} {
-		t.Run(sleep.String(), func(t *testing.T) {
+func TestRowsGatherIfTheQueueAsks(t *testing.T) {
+	for length, want := range map[time.Duration]int{100 * time.Millisecond: 11, 30 * time.Millisecond: 35, 100 * time.Microsecond: 100} {
+		t.Run(length.String(), func(t *testing.T) {
 			test(t, func(b *testBundle) {
-				b.run(Config{Poll: time.Hour, Backend: sleepingQueue{b.queue, sleep}, NoWindow: true})
+				b.run(Config{Poll: time.Hour, Backend: gatheringQueue{b.queue, length}, NoWindow: true})
 				b.sleep(time.Minute)
 				before := b.count("Claim")
 				for i := range 100 {

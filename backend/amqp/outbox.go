@@ -42,6 +42,11 @@ type OutboxOptions struct {
 	// defaults to 128 MiB on RabbitMQ 3 and to 16 MiB on later versions. Without it, Publish
 	// connects to read the version for each body above 16 MiB.
 	MaxMessageSize int
+	// GatherFor is how long a busy Outbox lets messages accumulate, so that it can publish them together. A longer time
+	// saves CPU in your program and your database, and adds about half of it to the median latency. The Outbox is busy
+	// once it has published three messages within this time, so a lone message never waits, and neither does a backlog.
+	// It defaults to 80ms, and can be at most a second. A negative value turns gathering off.
+	GatherFor time.Duration
 }
 
 const (
@@ -70,6 +75,9 @@ func NewOutbox(st store.Store, url string, opts ...OutboxOptions) (*Outbox, erro
 	if o.options.MaxMessageSize < 0 {
 		return nil, fmt.Errorf("MaxMessageSize is %d: use a number of bytes, or 0 for the default",
 			o.options.MaxMessageSize)
+	}
+	if o.options.GatherFor > longestGathering {
+		return nil, fmt.Errorf("GatherFor is %s: use at most %s", o.options.GatherFor, longestGathering)
 	}
 	reg := st.Info().Registry
 	if reg.Receiver(outboxName) != nil {
@@ -182,6 +190,7 @@ func (o *Outbox) run(ctx context.Context) error {
 		return err
 	}
 	s := newSender(o.store, connection.publishers, o.options.Logger)
+	s.gathering.length = cmp.Or(o.options.GatherFor, defaultGathering)
 	// RabbitMQ's permissions depend on each message's exchange, so there is no queue to check.
 	process := launch.Process{Store: o.store, Logger: o.options.Logger, Relayed: []string{outboxLane}, Inside: s}
 	process.AwaitGrants(ctx)

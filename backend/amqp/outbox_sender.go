@@ -35,6 +35,7 @@ type sender struct {
 	tally      heartbeat.Tally
 	election   *election
 	down       atomic.Bool // RabbitMQ does not work, so that another process has to try
+	gathering
 
 	background sync.WaitGroup  // see sendAlone and finishAside
 	running    context.Context // of slow messages

@@ -22,6 +22,8 @@ import (
 	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -300,4 +302,25 @@ func TestOutboxMaxMessageSize(t *testing.T) {
 	wantNoError(t, err)
 	wantNoError(t, outbox.PublishNow(t.Context(), "", "a", false, false, amqp091.Publishing{Body: []byte("abc")}))
 	wantError(t, outbox.PublishNow(t.Context(), "", "a", false, false, amqp091.Publishing{Body: []byte("abcd")}), "4 bytes", "MaxMessageSize")
+}
+
+// A slow machine can only make the last message later.
+func TestOutboxGathersAfterABurst(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
+	outbox, err := amqp.NewOutbox(s.open(), s.url, amqp.OutboxOptions{GatherFor: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.run(outbox)
+	s.place("order", "first")
+	s.want("first")
+	began := time.Now()
+	s.place("order", "1", "2", "3")
+	s.want("1", "2", "3")
+	s.place("order", "last")
+	s.want("last")
+	if took := time.Since(began); took < time.Second {
+		t.Errorf("the last message came %s after the burst, so it didn't wait for others", took)
+	}
 }

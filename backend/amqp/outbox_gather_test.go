@@ -1,0 +1,49 @@
+package amqp
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/memstore"
+)
+
+func TestOnlyABusyOutboxGathers(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		length, gap time.Duration
+		groups      []int
+		want        []time.Duration
+	}{
+		"lone messages":           {80 * ms, 50 * ms, []int{1, 1, 1, 1}, []time.Duration{0, 0, 0, 0}},
+		"a steady load":           {80 * ms, 10 * ms, []int{1, 1, 1, 8, 8}, []time.Duration{0, 0, 80 * ms, 80 * ms, 80 * ms}},
+		"a load that ends":        {80 * ms, 0, []int{8, 1, 1}, []time.Duration{80 * ms, 0, 0}},
+		"a longer time":           {300 * ms, 50 * ms, []int{1, 1, 1}, []time.Duration{0, 0, 300 * ms}},
+		"gathering is turned off": {-1, 0, []int{8, 8}, []time.Duration{0, 0}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := gathering{length: c.length}
+			var waits []time.Duration
+			for _, messages := range c.groups {
+				wait := g.GatherFor(messages)
+				waits = append(waits, wait)
+				time.Sleep(max(wait, c.gap))
+			}
+			if !slices.Equal(waits, c.want) {
+				t.Errorf("%s: the waits are %v, want %v", name, waits, c.want)
+			}
+		})
+	}
+}
+
+func TestALongGatheringIsRefused(t *testing.T) {
+	t.Parallel()
+	_, err := NewOutbox(memstore.New(waybill.NewRegistry()), "amqp://localhost", OutboxOptions{GatherFor: time.Minute})
+	if err == nil || !strings.Contains(err.Error(), "GatherFor is 1m0s: use at most 1s") {
+		t.Errorf("got %v", err)
+	}
+}
