@@ -39,7 +39,11 @@ func findRecorded(
 	ctx context.Context, rows taskrows.Store, queue, id string, further ...int64,
 ) (t *recordedTask, err error) {
 	var read []int64
-	search := taskrows.Search{ID: id, Event: stored.AsynqOutbox(queue), UniqueKey: digest("id", queue, id)}
+	search := taskrows.Search{ID: id, Event: stored.AsynqOutbox(queue)}
+	// Most tasks add to the small index of these keys, so reading it makes a SERIALIZABLE transaction conflict with theirs.
+	if !generatedID.MatchString(id) {
+		search.UniqueKey = keyOfID(queue, id)
+	}
 	for range changeTries {
 		events, err := rows.Find(ctx, search)
 		events = append(events, further...)

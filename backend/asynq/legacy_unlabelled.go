@@ -2,7 +2,6 @@ package asynq
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -42,8 +41,6 @@ const (
 	unlabelledOverlap = 200
 	unlabelledRestart = time.Minute
 )
-
-var generatedID = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$`)
 
 // find returns the events of the tasks with an id.
 func (u *unlabelled) find(ctx context.Context, rows taskrows.Store, queue, id string) ([]int64, error) {

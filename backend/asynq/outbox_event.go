@@ -70,7 +70,7 @@ func (r *recorded) event(info *asynq.TaskInfo) (waybill.Envelope, error) {
 	}
 	headers[optionsHeader] = string(options)
 	event := waybill.Event{Name: stored.AsynqOutbox(info.Queue), Payload: payload, Headers: headers}
-	return waybill.Envelope{Event: event, DedupeKey: stored.TaskLabel(r.ID)}, nil
+	return waybill.Envelope{Event: event, DedupeKey: r.label()}, nil
 }
 
 func isTraceHeader(name string) bool {
@@ -122,8 +122,8 @@ func targetOf(_ context.Context, event *waybill.Event) ([]waybill.Target, error)
 		return nil, err
 	}
 	target := waybill.Target{Name: cmp.Or(r.Key, r.Type), DueAt: r.ProcessAt, MaxAttempts: min(r.MaxRetry, maxRetry) + 1}
-	if r.hasKeys() {
-		target.UniqueKeys = []string{r.IDKey, r.UniqueKey}
+	if idKey := r.idKey(stored.AsynqQueue(event.Name)); idKey != "" || r.UniqueKey != "" {
+		target.UniqueKeys = []string{idKey, r.UniqueKey}
 	}
 	return []waybill.Target{target}, nil
 }

@@ -14,6 +14,8 @@ var mysql = statements{
 (SELECT id FROM waybill_event FORCE INDEX (by_dedupe_key)
   WHERE dedupe_key BETWEEN @first AND @last AND @event IN ('', name) AND @visible ORDER BY dedupe_key DESC LIMIT @limit)
  UNION ALL
+SELECT id FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key = @ordered AND @event IN ('', name) AND @visible
+ UNION ALL
 SELECT event_id FROM waybill_delivery FORCE INDEX (by_unique_key_1) WHERE unique_key_1 = @unique_key AND @visible`,
 
 	entries: mysqlEntries,

@@ -17,6 +17,8 @@ var postgres = statements{
 (SELECT id FROM waybill.event WHERE dedupe_key BETWEEN @first::text AND @last::text AND @event::text IN ('', name)
   ORDER BY dedupe_key DESC LIMIT @limit::integer)
  UNION ALL
+SELECT id FROM waybill.event WHERE dedupe_key = @ordered::text AND @event::text IN ('', name)
+ UNION ALL
 SELECT event_id FROM waybill.delivery WHERE unique_key_1 = @unique_key::text`,
 
 	entries: postgresEntries,

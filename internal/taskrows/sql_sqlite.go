@@ -18,6 +18,8 @@ SELECT * FROM (
     SELECT id FROM waybill_event INDEXED BY waybill_event_dedupe_key
      WHERE dedupe_key BETWEEN @first AND @last AND @event IN ('', name) ORDER BY dedupe_key DESC LIMIT @limit)
  UNION ALL
+SELECT id FROM waybill_event INDEXED BY waybill_event_dedupe_key WHERE dedupe_key = @ordered AND @event IN ('', name)
+ UNION ALL
 SELECT event_id FROM waybill_delivery INDEXED BY waybill_delivery_unique_key_1 WHERE unique_key_1 = @unique_key`,
 
 	entries: sqliteEntries,

@@ -51,7 +51,7 @@ type Entry struct {
 type Search struct {
 	ID        string
 	Event     string // the name, or empty for any
-	UniqueKey string // the first one
+	UniqueKey string // the first one, or empty
 }
 
 // Newest limits a search for an id that was used many times.

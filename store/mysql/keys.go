@@ -28,11 +28,14 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 		if err != nil {
 			return nil, err
 		}
-		// The label of a task is random, so no other event can have it.
-		isLabel := func(key store.Key) bool {
+		// No other event can have the label of a task, or the key of an id that was just generated.
+		isNew := func(key store.Key) bool {
+			if key.Place == firstUniqueKey {
+				return stored.HasNewID(plan.Event.Name, plan.DedupeKey)
+			}
 			return key.Place == dedupeKey && stored.IsTaskLabel(key.Text) && strings.HasPrefix(plan.Event.Name, stored.OwnPrefix)
 		}
-		keys = append(keys, slices.DeleteFunc(added, isLabel)...)
+		keys = append(keys, slices.DeleteFunc(added, isNew)...)
 	}
 	inUse, err := s.lockKeys(keys, true)
 	if err != nil {

@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -117,6 +119,42 @@ func TestRoundTrips(t *testing.T) {
 			s.equal("round trips", got, want)
 		})
 	}
+}
+
+func TestAPruneReadsTheHistoryOfManyEventsTogether(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		w := s.watch()
+		s.fireNow(200, plain)
+		s.ack(s.take(s.claim(1000)), waybill.Succeeded)
+		time.Sleep(time.Minute)
+		before := len(w.texts)
+		pruned, err := s.store.Prune(s.ctx, store.PruneRequest{Keep: time.Second})
+		s.must(err)
+		s.equal("pruned events", pruned.Events, int64(200))
+		if reads := strings.Count(strings.Join(w.texts[before:], ""), "max(ended_at)"); reads == 0 || reads > 10 {
+			s.Errorf("it has read the history with %d statements", reads)
+		}
+	})
+}
+
+func TestANewTaskTakesNoLockForItsID(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		name := stored.AsynqOutbox("mail")
+		s.store.Info().Registry.Add(waybill.Receiver{
+			Key: name, Event: name, Run: func(context.Context, *waybill.Delivery) error { return nil },
+			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+				return []waybill.Target{{Name: "receipt", UniqueKeys: []string{"id"}}}, nil
+			},
+		})
+		label := stored.OrderedLabel("019b6f2a-1c00-7abc-8def-0123456789ab")
+		s.fireNow(1, func(int) any {
+			return waybill.Envelope{Event: waybill.Event{Name: name, Payload: []byte("{}")}, DedupeKey: label}
+		})
+		s.equal("deliveries with the key", s.count(`waybill_delivery WHERE unique_key_1 = 'id'`), 1)
+		s.equal("rows for locks", s.count(`waybill_key`), 0)
+	})
 }
 
 func TestCancelsInTransactionsReuseTheirSavepoints(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -36,8 +37,9 @@ WITH written AS (
         ON CONFLICT (dedupe_key) WHERE dedupe_key IS NOT NULL DO NOTHING
     RETURNING id
 ), deliveries AS (
-    INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at)
-    SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, ` + earliest + `), due_at
+    INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at,
+           unique_key_1)
+    SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, ` + earliest + `), due_at, @new_key::text
       FROM written, (VALUES ` + strings.Join(values, ",") + `) AS d (receiver, target, digest, max_attempts, held_at, due_at)
 )
 SELECT id FROM written`
@@ -67,7 +69,7 @@ var (
 
 // oneEventSQL returns false if the batch needs the general statement.
 func (f *firedEvents) oneEventSQL() (texts guarded, ok bool) {
-	if len(f.plans) > 1 || f.hasUniqueKeys() {
+	if len(f.plans) > 1 || (f.hasUniqueKeys() && f.newKey() == "") {
 		return nil, false
 	}
 	if slices.ContainsFunc(f.deliveries, func(d plannedRow) bool { return d.Receiver == orderedReceiver }) {
@@ -77,10 +79,22 @@ func (f *firedEvents) oneEventSQL() (texts guarded, ok bool) {
 	return texts, ok
 }
 
+// newKey returns the only unique key of one event if that key can't be in use, and otherwise "".
+func (f *firedEvents) newKey() string {
+	if len(f.deliveries) != 1 || !stored.HasNewID(f.plans[0].Event.Name, f.plans[0].DedupeKey) {
+		return ""
+	}
+	var keys [2]string
+	if copy(keys[:], f.deliveries[0].UniqueKeys); keys[1] != "" {
+		return ""
+	}
+	return keys[0]
+}
+
 // oneEventArgs gives the map its size, because its growth was a quarter of all that Fire allocated.
 func (f *firedEvents) oneEventArgs() named.Args {
 	plan := f.plans[0]
-	args := make(named.Args, 11+7*len(f.deliveries))
+	args := make(named.Args, 12+7*len(f.deliveries))
 	args["uid"] = uuid.NewString() // not by the server, because it is also the default correlation id
 	args["name"] = plan.Event.Name
 	args["version"] = int32(plan.Event.Version)
@@ -91,6 +105,7 @@ func (f *firedEvents) oneEventArgs() named.Args {
 	args["correlation_id"] = sqldb.OrNull(plan.Event.CorrelationID)
 	args["causation_id"] = sqldb.OrNull(plan.Event.CausationID)
 	args["keep_seconds"] = keepSeconds(plan)
+	args["new_key"] = sqldb.OrNull(f.newKey())
 	for i, d := range f.deliveries {
 		n := strconv.Itoa(i)
 		args["receiver_"+n] = d.Receiver

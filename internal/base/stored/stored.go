@@ -10,6 +10,7 @@
 //	delivery.receiver       begins with PlaceholderPrefix          the row is a placeholder for a subscriber
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
 //	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task or a ResumeRequest
+//	event.dedupe_key        the same, beginning with 9999          an OrderedLabel, which finds a task too
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
 //	event.headers           AsynqHeader                            the options of an Asynq task
 //	event.keep_seconds      1, with DeleteHeader                   KeepAtOnce
@@ -28,10 +29,7 @@
 package stored
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"time"
 )
@@ -99,19 +97,6 @@ const (
 // the fact where history.failure_unreceived is null, because release 0.8.0 doesn't know that column.
 const Unreceived = "no receiver got the failure event"
 
-// TaskLabel returns a new dedupe key for the event of an Asynq task, so that the index of those keys finds it.
-// It has a hash of the id, the time and a random number, because an id can be used again. Each part has
-// a fixed number of digits, which every collation sorts in the same way.
-func TaskLabel(id string) string {
-	return fmt.Sprintf("%s%014d%010d", labelPrefix(id), time.Now().UnixMilli(), rand.Int64N(1e10))
-}
-
-// IsTaskLabel reports whether a dedupe key has the form of a TaskLabel.
-func IsTaskLabel(key string) bool {
-	digits, found := strings.CutPrefix(key, "asynq:")
-	return found && len(digits) == 44 && strings.Trim(digits, "0123456789") == ""
-}
-
 // ResumeRequest returns the id in the TaskLabel of an ActionEvent that asks the relays of a lane to end one
 // pause of their queue in Redis.
 func ResumeRequest(lane string, pausedSince time.Time) string {
@@ -123,14 +108,3 @@ const BatchFence = "that it runs Waybill 0.9.0 or later"
 
 // PausedByRiver is the author of a pause that River's tools have set.
 const PausedByRiver = "River"
-
-// TaskLabels returns the first and the last label that an id can have.
-func TaskLabels(id string) (first, last string) {
-	const digits = 14 + 10
-	return labelPrefix(id) + strings.Repeat("0", digits), labelPrefix(id) + strings.Repeat("9", digits)
-}
-
-func labelPrefix(id string) string {
-	sum := sha256.Sum256([]byte(id))
-	return fmt.Sprintf("asynq:%020d", binary.BigEndian.Uint64(sum[:]))
-}

@@ -47,6 +47,9 @@ func TestGoldenValues(t *testing.T) {
 		{stored.TaskOptionsOf([]byte(`{"waybill-asynq":"{\"id_key\":\"7\"}","key":"7"}`)), "{ false}"},
 		{firstLabel, "asynq:08861574740880364223000000000000000000000000"},
 		{lastLabel, "asynq:08861574740880364223999999999999999999999999"},
+		{stored.OrderedLabel("019b6f2a-1c00-7abc-8def-0123456789ab"), "asynq:99990011580844207718265210227394529781582251"},
+		{stored.OrderedLabel("019b6f2a-1c00-4abc-8def-0123456789ab"), ""},
+		{stored.OrderedLabel("019B6F2A-1C00-7ABC-8DEF-0123456789AB"), ""},
 		{stored.Unreceived, "no receiver got the failure event"},
 	} {
 		if got := fmt.Sprint(c.got); got != c.want {

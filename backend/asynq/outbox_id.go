@@ -1,0 +1,59 @@
+package asynq
+
+import (
+	"regexp"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
+)
+
+// The Inspector finds a task through a label in the index of dedupe keys, which has an entry for every task in the
+// history. A label that begins with a hash of the id lands on a random page of that index. Once the index is large,
+// almost every task then changes a page that the database has to log or write in full, which triples the WAL. So the
+// Outbox generates ids that begin with the time, and their labels are appended to the index.
+//
+// Release 0.8.0 can't compute those labels, but its Inspector also looks for the unique key that TaskID gives to an
+// unfinished delivery. These tasks get that key as well, so it still finds them during a deploy. The key is random too,
+// but its index only has the unfinished tasks.
+
+// soon is how far ahead a task can be scheduled and still get an ordered id. Tasks that wait for days would make the
+// index of unique keys large, and each of them would change a random page of it twice.
+const soon = time.Hour
+
+// generatedID matches the ids that Asynq and the Outbox generate.
+var generatedID = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-[47][0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$`)
+
+// orderID replaces the random id that Asynq has generated with one that begins with the time.
+func (r *recorded) orderID() {
+	if r.IDKey == "" && time.Until(r.ProcessAt) <= soon {
+		r.ID = uuid.Must(uuid.NewV7()).String() // reading random bytes can't fail
+	}
+}
+
+// orderedLabel returns "" unless the task's id comes from orderID.
+func (r *recorded) orderedLabel() string {
+	if r.IDKey != "" { // the program's own id can be any UUID, and can be used again
+		return ""
+	}
+	return stored.OrderedLabel(r.ID)
+}
+
+// label returns the dedupe key for the task's event.
+func (r *recorded) label() string {
+	if label := r.orderedLabel(); label != "" {
+		return label
+	}
+	return stored.TaskLabel(r.ID)
+}
+
+// idKey returns the first unique key of the task's delivery, or "".
+func (r *recorded) idKey(queue string) string {
+	if r.orderedLabel() != "" {
+		return keyOfID(queue, r.ID)
+	}
+	return r.IDKey
+}
+
+func keyOfID(queue, id string) string { return digest("id", queue, id) }
