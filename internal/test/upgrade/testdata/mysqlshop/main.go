@@ -1,4 +1,4 @@
-// Mysqlshop is the shop on MySQL. It compiles with every release since commit 25791ac9.
+// Mysqlshop is the shop on MySQL. It compiles with every release that has a MySQL store.
 //
 //	mysqlshop DSN REDIS_URL [features]
 //
