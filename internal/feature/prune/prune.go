@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/storage/perstore"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -21,8 +22,6 @@ const (
 	defaultEvery = time.Minute
 	// firstWait is the longest time before the first prune. An operator can still stop a relay with a wrong Keep.
 	firstWait = time.Minute
-	// pauseFactor makes a prune work for a fifth of the time.
-	pauseFactor = 4
 	// A pass is continued for a minute for each idleBatches that deleted nothing, and for longestPass at most.
 	idleBatches = 10
 	longestPass = time.Hour
@@ -105,10 +104,11 @@ func (p *Pruner) prune(ctx context.Context, current *pass) {
 			break
 		}
 		current.after = pruned.Next
-		if pruned.Events+pruned.Attempts+pruned.Payloads == 0 {
+		deleted := pruned.Events+pruned.Attempts+pruned.Payloads > 0
+		if !deleted {
 			current.idle++
 		}
-		clock.Sleep(ctx, pauseFactor*time.Since(began))
+		clock.Sleep(ctx, p.pauseAfter(time.Since(began), deleted))
 		if !time.Now().Before(reportAt) {
 			p.report(total)
 			total = store.Pruned{}
@@ -116,6 +116,15 @@ func (p *Pruner) prune(ctx context.Context, current *pass) {
 		}
 	}
 	p.report(total)
+}
+
+// pauseAfter lets a prune work for a fifth of the time. While it is finding events to delete, it gets two fifths, because
+// otherwise it would hardly keep up with one busy process on MySQL. That isn't worth blocking the writers of SQLite for.
+func (p *Pruner) pauseAfter(batch time.Duration, deleted bool) time.Duration {
+	if deleted && !port.Of(p.store).HasOneWriter() {
+		return batch * 3 / 2
+	}
+	return batch * 4
 }
 
 func (p *Pruner) report(total store.Pruned) {

@@ -120,14 +120,24 @@ func TestEventsThatStayAreReadSeldom(t *testing.T) {
 	}
 }
 
-func TestLongPruneWorksAFifthOfTheTimeAndReportsEachMinute(t *testing.T) {
+func TestLongPruneWorksTwoFifthsOfTheTimeAndReportsEachMinute(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := &testBundle{old: 10_000_000, takes: time.Second}
 		log, _ := b.run(t, prune.Settings{})
+		if n := len(b.during(time.Minute + 200*time.Second)); n != 80 {
+			t.Errorf("%d batches of a second in 200 s, want 80", n)
+		}
+		log.Want(t, 3, "old events deleted", "events=24000")
+	})
+}
+
+func TestPruneThatDeletesNothingWorksAFifthOfTheTime(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		b := &testBundle{old: 10_000_000, takes: time.Second, owed: true}
+		b.run(t, prune.Settings{})
 		if n := len(b.during(time.Minute + 200*time.Second)); n != 40 {
 			t.Errorf("%d batches of a second in 200 s, want 40", n)
 		}
-		log.Want(t, 3, "old events deleted", "events=12000")
 	})
 }
 
