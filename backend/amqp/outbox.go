@@ -45,7 +45,7 @@ type OutboxOptions struct {
 	// GatherFor is how long a busy Outbox lets messages accumulate, so that it can publish them together. A longer time
 	// saves CPU in your program and your database, and adds about half of it to the median latency. The Outbox is busy
 	// once it has published three messages within this time, so a lone message never waits, and neither does a backlog.
-	// It defaults to 80ms, and can be at most a second. A negative value turns gathering off.
+	// It defaults to 60ms, and can be at most a second. A negative value turns gathering off.
 	GatherFor time.Duration
 }
 

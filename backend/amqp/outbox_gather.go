@@ -10,7 +10,7 @@ import (
 // each reply in a conversation, and save nothing.
 
 const (
-	defaultGathering = 80 * time.Millisecond
+	defaultGathering = 60 * time.Millisecond
 	// longestGathering keeps a relay well within the time in which it has to read its lane again.
 	longestGathering = time.Second
 	// busyMessages within the gathering time make an Outbox busy.
