@@ -49,6 +49,16 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 	if err != nil {
 		return nil, err
 	}
+	return slotsOf(ctx, st, now)
+}
+
+// Running is the function Running at the time of the report, so it doesn't count the deliveries again.
+// It is plumbing for the commands and the dashboard.
+func (r *Report) Running(ctx context.Context) (*Slots, error) {
+	return slotsOf(ctx, r.store, &r.state.Backlog)
+}
+
+func slotsOf(ctx context.Context, st store.Store, now *read.Backlog) (*Slots, error) {
 	var running []store.Delivery
 	for _, receiver := range now.Receivers {
 		running = append(running, receiver.Runs...)

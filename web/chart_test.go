@@ -223,10 +223,14 @@ func (l *changingCounts) Counts(context.Context) ([]store.Count, error) {
 
 func TestFiguresOfOnePageAgree(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		b.serve(&changingCounts{Store: b.store})
+		st := &changingCounts{Store: b.store}
+		b.serve(st)
 		tiles := []string{"Waiting 203", "Running 103", "Failed 104"}
 		b.shows(b.get("rita", ""), 200, append(tiles, "Database 101", "Queue 102", "Workers 103", "203 103 0 104")...)
 		b.shows(b.get("rita", "receiver?name=crm.notify"), 200, tiles...)
+		if n := st.reads.Load(); n != 1 {
+			t.Errorf("the pages have counted the deliveries %d times, want once", n)
+		}
 	})
 }
 

@@ -197,7 +197,7 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 	if err != nil {
 		return nil, err
 	}
-	slots, err := ops.Running(ctx, st)
+	slots, err := report.Running(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 // each of those places. That covers a small history completely, and costs the same on a history of any size.
 
 // scannedRuns is how many rows of the history one call of Runs reads at most. Tests lower it.
-var scannedRuns int64 = 60_000
+var scannedRuns int64 = 40_000
 
 const (
 	searchRounds   = 10 // a history without large holes needs 3 or 4
