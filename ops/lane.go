@@ -107,6 +107,7 @@ func measureLane(
 	running.Counts = read.Where(now.Counts, func(count store.Count) bool { return slices.Contains(keys, count.Receiver) })
 	running.removeLimited(receivers)
 	running.findLimited(receivers)
+	running.Arrivals = now.SteadyArrivals(read.Where(receivers, running.plansFor))
 	running.Workers, running.Receivers = lane.Workers, len(receivers)
 	running.QuickRecovery = lane.Workers > 0
 	for _, process := range now.Processes {
@@ -145,6 +146,14 @@ func measureLane(
 	}
 	running.Now, err = st.Now(ctx)
 	return running, err
+}
+
+// plansFor reports whether a forecast includes a receiver's deliveries. It leaves out those that slots can't speed up.
+func (m *Measurement) plansFor(r *read.Receiver) bool {
+	if m.Limited.Receiver != "" {
+		return r.Key == m.Limited.Receiver
+	}
+	return r.WithoutSlots() == ""
 }
 
 func (m *Measurement) removeLimited(receivers []*read.Receiver) {

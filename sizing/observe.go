@@ -20,6 +20,7 @@ type Running struct {
 	Depth      backend.Depth   // of its queue
 	Slots      int             // of its workers
 	SlotsSince time.Time       // when the newest worker started; the drain before that is not measured
+	Arrivals   float64         // per second, including those that haven't run yet; 0 is unknown
 }
 
 // Observed is the evaluation of a running lane. Times are in seconds.
@@ -70,7 +71,7 @@ func Observe(r Running) Observed {
 	o.Load.Workers = r.Slots
 	if len(runs) >= minSamples {
 		slices.SortFunc(ended, time.Time.Compare)
-		o.measure(r, runs, ended)
+		o.measure(r, runs, ended, oldest)
 	}
 	return o
 }
@@ -98,12 +99,23 @@ func (o *Observed) count(r Running) (oldest time.Time) {
 	return oldest
 }
 
-// measure calculates the drain from the periods in which workers had work.
-func (o *Observed) measure(r Running, runs []float64, ended []time.Time) {
+// measure calculates the drain from the periods in which workers had work. The oldest row has waited since oldest.
+func (o *Observed) measure(r Running, runs []float64, ended []time.Time, oldest time.Time) {
 	mean, cv := deviation(runs)
-	o.Load.Run, o.Load.CV = max(1, seconds(mean)), cv
 	// Skip the oldest percent, because r.Attempts lacks some attempts of that time.
 	since := ended[len(ended)/100]
+	o.Arrivals = arrivals(r.Attempts, since, r.Now)
+	// The attempts of a lane that has fallen behind describe its past. They lack the arrivals that are still waiting,
+	// and if slower runs have caused the backlog, those are outnumbered by the earlier ones.
+	if !oldest.IsZero() && r.Now.Sub(oldest) > smallBacklog {
+		o.Arrivals = max(o.Arrivals, r.Arrivals)
+		from := clock.Latest(oldest, r.Now.Add(-recentRuns))
+		if recent := runsSince(r.Attempts, from); isSlower(recent, mean) {
+			mean, cv = deviation(recent)
+			since = clock.Latest(since, from)
+		}
+	}
+	o.Load.Run, o.Load.CV = max(1, seconds(mean)), cv
 	busy, settled := 0.0, 0
 	for _, period := range o.busyPeriods(r) {
 		from, to := clock.Latest(period.from, since, r.SlotsSince), period.to
@@ -114,7 +126,7 @@ func (o *Observed) measure(r Running, runs []float64, ended []time.Time) {
 			settled += upTo(ended, to) - upTo(ended, from)
 		}
 	}
-	o.Busy, o.Arrivals = busy, arrivals(r.Attempts, since, r.Now)
+	o.Busy = busy
 	if settled >= minSamples {
 		o.Load.Drain, o.Load.Samples = float64(settled)/busy, settled
 		// With a slow relay or queue, a message is always on its way, although slots are free.
@@ -132,12 +144,29 @@ func (o *Observed) measure(r Running, runs []float64, ended []time.Time) {
 	o.Load.Drain = float64(len(ended)-1) / max(ended[len(ended)-1].Sub(ended[0]).Seconds(), 1e-6)
 }
 
+// runsSince returns the seconds of each run that ended after a time.
+func runsSince(attempts []store.Attempt, from time.Time) (runs []float64) {
+	for _, attempt := range attempts {
+		if !attempt.TakenAt.IsZero() && attempt.EndedAt.After(from) {
+			runs = append(runs, attempt.EndedAt.Sub(attempt.TakenAt).Seconds())
+		}
+	}
+	return runs
+}
+
+// isSlower reports whether runs take a tenth longer than usual, by a margin of two standard errors.
+func isSlower(runs []float64, usual float64) bool {
+	mean, cv := deviation(runs)
+	return len(runs) >= minSamples && mean*(1-2*cv/math.Sqrt(float64(len(runs)))) > 1.1*usual
+}
+
 type period struct{ from, to time.Time }
 
 const (
 	arrival      = 50 * time.Millisecond   // longest time from an idle queue to a worker
 	shortestBusy = 1500 * time.Millisecond // some workers poll an empty queue once per second
 	smallBacklog = 10 * time.Second        // of work
+	recentRuns   = 5 * time.Minute
 )
 
 // busyPeriods returns the periods in which at least one row waited in the queue.

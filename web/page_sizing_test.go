@@ -227,6 +227,60 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 	})
 }
 
+// One delivery arrives each second, and their runs begin to take 40 s instead of 1 s. Most of the recorded runs can still
+// be fast ones then, and most of the arrivals haven't run yet. An import in between is not steady traffic.
+func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		fastFor time.Duration
+		steps   int // of 5 s
+	}{"after two good minutes": {2 * time.Minute, 100}, "since its start": {0, 35}} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				reg, began := waybill.NewRegistry(), time.Now()
+				reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error {
+					if time.Since(began) >= c.fastFor {
+						time.Sleep(39 * time.Second)
+					}
+					time.Sleep(time.Second)
+					return nil
+				}})
+				b := &sizingBundle{t: t, store: sqlitetest.File(t, filepath.Join(t.TempDir(), "waybill.db"), reg)}
+				var err error
+				if b.handler, err = New(Config{Store: b.store, Who: Anyone}); err != nil {
+					t.Fatal(err)
+				}
+				ctx, stop := context.WithCancel(t.Context())
+				var running sync.WaitGroup
+				defer running.Wait()
+				defer stop()
+				logger, _ := logtest.New()
+				running.Go(func() { _ = bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: logger}) })
+				for step := range c.steps {
+					events := 5
+					if step == 80 {
+						events += 200
+					}
+					if _, err := b.store.FireAll(t.Context(), slices.Repeat([]any{order}, events)...); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(5 * time.Second)
+				}
+				var lane Lane
+				if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/default")), &lane); err != nil {
+					t.Fatal(err)
+				}
+				if math.Abs(lane.Arrivals-1) > 0.2 || lane.Plan.Run != 40 {
+					t.Errorf("measured %g arrivals per second and runs of %g s, want 1 and 40", lane.Arrivals, lane.Plan.Run)
+				}
+				if got := b.figures("/sizing/default")["Backlog gone in"]; got != "Never | workers can't keep up" {
+					t.Errorf("the backlog is gone in %q", got)
+				}
+			})
+		})
+	}
+}
+
 func TestSizingShowsTheWaitOfAMessageNotOfItsRow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -110,6 +110,36 @@ func (b *Backlog) arrivals(
 	return (settled + grown) / span.Minutes(), span >= time.Minute || r.isMeasurable(settled, span)
 }
 
+// SteadyArrivals returns how many deliveries arrive for receivers each second, whether or not they have run. A burst
+// must not count, so this is the rate that three of the last minutes have reached, and it falls when the traffic stops.
+// Until relays have counted the deliveries for that long, it is the rate since the oldest waiting delivery came.
+func (b *Backlog) SteadyArrivals(receivers []*Receiver) float64 {
+	const steadyMinutes = 3
+	samples := since(b.Samples, b.At.Add(-RateSpan).Truncate(time.Minute))
+	var rates []float64
+	for i := 1; i < len(samples); i++ {
+		from, to, arrived := samples[i-1].Minute, samples[i].Minute, 0.0
+		for _, r := range receivers {
+			_, sinceFrom := r.settledSince(from)
+			_, sinceTo := r.settledSince(to)
+			arrived += sinceFrom - sinceTo + r.owedAt(to) - r.owedAt(from)
+		}
+		rates = append(rates, max(0, arrived)/to.Sub(from).Seconds())
+	}
+	if len(rates) < steadyMinutes {
+		perMinute := 0.0
+		for _, r := range receivers {
+			if r.growth != nil {
+				perMinute += max(0, r.settled+*r.growth)
+			}
+		}
+		return perMinute / 60
+	}
+	newest := rates[len(rates)-1]
+	slices.Sort(rates)
+	return min(rates[len(rates)-steadyMinutes], 2*newest)
+}
+
 // isMeasurable reports whether a time had enough outcomes for a rate. All slots can end their runs at once.
 func (r *Receiver) isMeasurable(outcomes float64, span time.Duration) bool {
 	return span >= 2*writeEvery && outcomes >= float64(max(20, 5*r.Running))
