@@ -23,7 +23,10 @@ func installationOf(config Config) installation {
 	i := installation{Label: strings.TrimSpace(config.Label), Namespace: config.Store.Info().Namespace}
 	if tables := port.Of(config.Store).Tables(); tables != nil {
 		i.Kind = tables.Dialect().Name
-		i.Database, i.Server = tables.Location()
+		// In a mistyped address, the password can end up in the names, as in "dbname= password=secret".
+		if database, server := tables.Location(); !strings.ContainsAny(database+server, "@=") {
+			i.Database, i.Server = database, server
+		}
 	}
 	return i
 }

@@ -42,6 +42,23 @@ func TestEachStoreIsNamedWithoutItsLogin(t *testing.T) {
 		}
 		defer inMySQL.Close()
 		folder := b.t.TempDir()
+		for _, mistyped := range []string{
+			"host=127.0.0.1 port=9 dbname= password=hunter-two", // as from a variable that isn't set
+			"postgres://127.0.0.1:9/shop&password=hunter-two",
+			"mysql://127.0.0.1:9/shop;user=ann;password=hunter-two",
+		} {
+			if strings.HasPrefix(mistyped, "mysql:") {
+				st, err := mysql.New(mistyped, reg)
+				if err != nil {
+					b.t.Fatal(err)
+				}
+				defer st.Close()
+				b.serve(st)
+			} else {
+				b.serve(inPostgres(mistyped))
+			}
+			b.lacks(b.get("rita", "other"), "hunter-two")
+		}
 		for want, st := range map[string]store.Store{
 			"PostgreSQL shop at 127.0.0.1:9 Namespace billing":   inPostgres("postgres://ann:hunter-two@127.0.0.1:9/shop"),
 			"PostgreSQL Namespace billing":                       inPostgres("postgres://127.0.0.1:9/hunter-two@127.0.0.1/shop"),

@@ -24,8 +24,8 @@ import (
 type Tables interface {
 	DB
 	Dialect() *Dialect
-	// Location returns the name of the database and where it is, as configured and without any login. It doesn't ask the
-	// database.
+	// Location returns the name of the database and where it is, as configured. It doesn't ask the database. The
+	// login is left out, unless a mistake in the address has made it a part of these names.
 	Location() (database, server string)
 	// Name returns the name of a table as an operator writes it in SQL.
 	Name(table string) string
