@@ -281,6 +281,20 @@ func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
 	}
 }
 
+// A browser leaves an unchecked box out of the URL, which would mean "as the relays run now".
+func TestSizingCanAskAboutTurningTheWindowOn(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		relay := store.Process{ID: "host:1:aa", Kind: "relay", Lanes: []string{"mail"}, Queue: &store.QueueState{Lease: 600, NoWindow: true}}
+		if err := b.store.Heartbeat(t.Context(), relay); err != nil {
+			t.Fatal(err)
+		}
+		b.has("/sizing/mail", `name="no_window" value="false">`, `name="no_window" value="true" checked>`, "--lease 10m --no-window</pre>")
+		b.has("/sizing/mail?no_window=false", `name="no_window" value="false" checked>`, "--lease 10m</pre>")
+	})
+}
+
 func TestSizingShowsTheWaitOfAMessageNotOfItsRow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
