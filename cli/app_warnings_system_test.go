@@ -42,6 +42,7 @@ func TestSettingsWithoutEffect(t *testing.T) {
 		"relay --once --keep Forever":                             "",
 		"relay --once --admin 127.0.0.1:0":                        "--admin",
 		"relay --once --ui-users users.txt":                       "--ui-users",
+		"relay --once --ui-label production":                      "--ui-label",
 		"relay --once --slots 2":                                  "--slots",
 		"relay --once --slots 2 --backend local: --lane mail":     "",
 		"relay --once --receivers " + misspelled:                  "lane mial",
