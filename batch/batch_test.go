@@ -31,7 +31,7 @@ func TestEventFollowsOnceHoweverMembersEnd(t *testing.T) {
 		b.after(20 * time.Second)
 		shown := b.shown(st, id)
 		b.equal("progress", []int64{shown.Members, shown.Owed, shown.Succeeded, shown.Failed}, []int64{4, 1, 2, 1})
-		b.contains(shown.Text, "waits for 1 delivery. Delivery 1: Not delivered to resize yet")
+		b.contains(shown.Text, "waiting for 1 delivery. Delivery 1: Not delivered to resize yet")
 
 		b.cancel(st, store.Filter{Events: ids[:1]})
 		b.after(2*time.Second, "a 2/1/1")
@@ -136,7 +136,7 @@ func TestFailedDeliveryCanKeepTheBatchOpen(t *testing.T) {
 		must(ops.Prune(b.Context(), st, store.DefaultKeep, 0, byAnn))(b)
 		b.after(5 * time.Second)
 		shown := b.shown(st, id)
-		b.contains(shown.Text+shown.Fix, "waits until 1 failed delivery is retried or dismissed", "not an image", "bridge retry")
+		b.contains(shown.Text+shown.Fix, "waiting for you to retry or dismiss 1 failed delivery", "not an image", "bridge retry")
 		b.equal("problem", b.problem(st), "")
 		blocked, open, err := batches.TableOf(st).Blocked(b.Context())
 		b.equal("blocked and open", []any{len(must(blocked, err)(b)), blocked[0].ID, blocked[0].Failed, open}, []any{2, id, int64(1), 2})

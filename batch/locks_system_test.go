@@ -42,7 +42,7 @@ func testLockedKey(t *testing.T, b *testBundle) {
 	endsSoon(free)
 	shown := b.shown(st, waiting)
 	b.equal("state", shown.State, "open")
-	b.equal("text", shown.Text, "waits for a relay to end it, which must declare publish")
+	b.equal("text", shown.Text, "all of its deliveries have finished, but it is still open. It needs a running relay that declares publish")
 
 	b.equal("add", batch.Add(ctx, st, producer, waiting, members...), nil)
 	b.equal("rollback", tx.Rollback(), nil)

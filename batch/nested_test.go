@@ -54,7 +54,7 @@ func TestOuterBatchWaitsForNestedOnes(t *testing.T) {
 		id, _ := b.start(st, album{"outer"}, plain, tree)
 		must(st.FireAll(b.Context(), folder{Name: "alone"}))(b)
 		b.after(8*time.Second, "alone 0/0/0")
-		b.contains(b.shown(st, id).Text, "waits for 1 nested batch")
+		b.contains(b.shown(st, id).Text, "waiting for 1 nested batch")
 		overdue := must(batches.TableOf(st).Overdue(b.Context(), time.Now().Add(time.Hour)))(b)
 		b.equal("overdue", len(overdue), 0)
 		b.after(8*time.Second, "alone 0/0/0", "inner 1/0/0", "middle 2/0/0", "outer 2/0/0")

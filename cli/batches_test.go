@@ -25,7 +25,7 @@ func TestFileAsABatch(t *testing.T) {
 		b.reports("fired 501 events, 501 deliveries, as batch 1", "fire", "--file", large, "--then", "import.done", "--batch-name", "march")
 		b.reports("as batch 2", "fire", "order.placed", "--payload", "{}", "--then", "order.done")
 		b.reports("1 march open import.done 00:00:00 501 501 0 0 0", "batches")
-		b.reports("batch 2: waits for 1 delivery. Delivery 502: Not delivered to a yet", "batches", "2")
+		b.reports("batch 2: waiting for 1 delivery. Delivery 502: Not delivered to a yet", "batches", "2")
 		b.reports("there are more: add --after 2", "batches", "--limit", "1")
 
 		b.reports("batch 1 is cancelled with 501 deliveries, and its completion event will not fire", "batches", "cancel", "1")

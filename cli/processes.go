@@ -64,14 +64,14 @@ const missedHeartbeat = 15 * time.Second
 func processNote(report *ops.Report, process ops.Process) string {
 	var notes []string
 	if process.Lost {
-		notes = append(notes, fmt.Sprintf("ENDED: no heartbeat since %s, it was killed or cannot write to the database",
+		notes = append(notes, fmt.Sprintf("ENDED: no heartbeat since %s, so it was killed or can't write to the database",
 			ops.Clock(process.SeenAt, report.At)))
 	}
 	if silent := report.At.Sub(process.SeenAt); !process.Lost && silent > missedHeartbeat {
 		notes = append(notes, "no heartbeat for "+ops.Span(silent))
 	}
 	if process.Kind == "worker" && !process.Lost && !process.QuickRecovery {
-		notes = append(notes, "after a kill, its runs would wait for their leases")
+		notes = append(notes, "if it is killed, its runs only restart once their leases expire")
 	}
 	if process.Differs != "" {
 		notes = append(notes, "DIFFERS: "+process.Differs)
@@ -81,10 +81,10 @@ func processNote(report *ops.Report, process ops.Process) string {
 			notes = append(notes, "QUEUE DOWN: "+ops.Brief(queue.Down))
 		}
 		if queue.Fallback != "" {
-			notes = append(notes, "uses the fallback queue: "+ops.Brief(queue.Fallback))
+			notes = append(notes, "using the fallback queue: "+ops.Brief(queue.Fallback))
 		}
 		if queue.Polling != "" {
-			notes = append(notes, "only polls: "+ops.Brief(queue.Polling))
+			notes = append(notes, "polling, because it can't get notifications: "+ops.Brief(queue.Polling))
 		}
 	}
 	return strings.Join(notes, "; ")

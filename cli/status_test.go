@@ -84,8 +84,8 @@ func TestPrintProcesses(t *testing.T) {
 	t.Parallel()
 	const want = `PROCESS   KIND    LANES     SLOTS  BUSY      UP  VERSION  RECEIVERS
 relay-1   relay   crm           -     -  21 min   v0.2.0          0  DIFFERS: lacks mail.receipt; QUEUE DOWN: connection refused
-worker-1  worker  crm mail     20     1  21 min   v0.2.0          0  no heartbeat for 22 s; after a kill, its runs would wait for their leases
-relay-2   relay   mail          -     -       -   v0.2.0          0  ENDED: no heartbeat since 06:39:36, it was killed or cannot write to the database
+worker-1  worker  crm mail     20     1  21 min   v0.2.0          0  no heartbeat for 22 s; if it is killed, its runs only restart once their leases expire
+relay-2   relay   mail          -     -       -   v0.2.0          0  ENDED: no heartbeat since 06:39:36, so it was killed or can't write to the database
 `
 	var out strings.Builder
 	printProcesses(&out, incident())

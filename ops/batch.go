@@ -127,25 +127,25 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 		b.State = "open"
 	}
 	if row.Blocker() == 0 && row.OpenNested > 0 {
-		b.Text = "waits for " + words.Count(row.OpenNested, "nested batch", "nested batches")
+		b.Text = "waiting for " + words.Count(row.OpenNested, "nested batch", "nested batches")
 		b.Fix = command.ShowBatch(row.OldestNested)
 		return nil
 	}
 	if row.IsDue() {
-		b.Text = "waits for a relay to end it"
+		b.Text = "all of its deliveries have finished, but it is still open"
 		if len(row.Ordered) > 0 {
-			b.Text += ", which must declare " + phrase.List(row.Ordered)
+			b.Text += ". It needs a running relay that declares " + phrase.List(row.Ordered)
 		}
 		if row.Error != "" {
-			b.Text = "relays cannot end it: " + phrase.Brief(row.Error)
+			b.Text = "all of its deliveries have finished, but an error keeps it open: " + phrase.Brief(row.Error)
 		}
 		return nil
 	}
 	blocking := store.Filter{Batch: row.ID, Events: []int64{row.Blocker()}, State: stored.Owed, Limit: 1}
-	b.Text = "waits for " + words.Count(row.Owed, "delivery", "deliveries")
+	b.Text = "waiting for " + words.Count(row.Owed, "delivery", "deliveries")
 	if row.Owed == 0 {
 		blocking.State, blocking.Status = "", waybill.Failed
-		b.Text = "waits until " + words.Count(row.Failed, "failed delivery is", "failed deliveries are") + " retried or dismissed"
+		b.Text = "waiting for you to retry or dismiss " + words.Count(row.Failed, "failed delivery", "failed deliveries")
 	}
 	found, err := st.Deliveries(ctx, blocking)
 	if err != nil || len(found) == 0 { // it has just settled

@@ -42,7 +42,7 @@ func TestBatchesPage(t *testing.T) {
 
 		page := b.get("rita", "batches")
 		b.shows(page, 200, "Batch 1: march Fires import.done at the end 2 of 2 deliveries have finished ended Its completion event was fired as event 5",
-			"3 of 5 deliveries have finished, 1 failed open Waits for 2 deliveries")
+			"3 of 5 deliveries have finished, 1 failed open Waiting for 2 deliveries")
 		if strings.Contains(page.body, hostile) || strings.Contains(page.body, "cancel_batch") {
 			t.Errorf("a reader must see the name as text, and no button:\n%s", page.body)
 		}

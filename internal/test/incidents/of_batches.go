@@ -40,7 +40,7 @@ var _ = register([]Incident{{
 	Kind: problem.BatchOverdue, Cause: "old relays", setups: ordinary,
 	begin:  (*Shop).startBatch,
 	repair: endBatches,
-	Advice: []Advice{{Command: "batches --open", Shows: "waits for a relay to end it"}},
+	Advice: []Advice{{Command: "batches --open", Shows: "but it is still open"}},
 }, {
 	Kind: problem.BatchOverdue, Cause: "an error", setups: ordinary,
 	begin: func(s *Shop) {
