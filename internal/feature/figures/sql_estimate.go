@@ -24,6 +24,10 @@ type dialect struct {
 	now, nextAttempt  string
 	inIDs             string // follows a column
 	integer           string // the type in a CAST
+
+	// skipsGroups means that a GROUP BY takes one step in the index for each group. MySQL does that, but would read the
+	// whole backlog for each step of a recursion.
+	skipsGroups bool
 }
 
 const (
@@ -33,6 +37,14 @@ const (
 
 func estimateSQL(d dialect) estimateStatements {
 	pending := d.due + ` WHERE status = 'pending'`
+	found := `RECURSIVE found (name) AS (
+    SELECT min(receiver) FROM ` + pending + `
+     UNION ALL
+    SELECT (SELECT min(receiver) FROM ` + pending + ` AND receiver > name) FROM found WHERE name IS NOT NULL
+)`
+	if d.skipsGroups {
+		found = `found (name) AS (SELECT receiver FROM ` + pending + ` GROUP BY status, receiver)`
+	}
 	times := `min(CASE WHEN next_attempt <= ` + d.now + ` THEN next_attempt END),
        min(CASE WHEN due_at <= ` + d.now + ` THEN due_at END), max(next_attempt)`
 	part := func(rows string) string {
@@ -61,11 +73,7 @@ SELECT status = 'pending', receiver, last_error <> '',
 		retryingPart: part(d.retrying),
 
 		receivers: `
-WITH RECURSIVE found (name) AS (
-    SELECT min(receiver) FROM ` + pending + `
-     UNION ALL
-    SELECT (SELECT min(receiver) FROM ` + pending + ` AND receiver > name) FROM found WHERE name IS NOT NULL
-)
+WITH ` + found + `
 SELECT name, COALESCE((SELECT id FROM ` + d.retrying + ` AND receiver = name ORDER BY available_at DESC LIMIT 1), 0)
   FROM found WHERE name IS NOT NULL`,
 

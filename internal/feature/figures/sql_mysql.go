@@ -47,5 +47,6 @@ SELECT id, CASE WHEN size <= 16000 OR sum(size) OVER (ORDER BY size, id) - size 
 		claimed:  `waybill_delivery FORCE INDEX (by_due)`,
 		failed:   `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
 		now:      `@now`, nextAttempt: stored.MicrosNextAttempt, inIDs: ` IN (@ids)`, integer: `SIGNED`,
+		skipsGroups: true,
 	}),
 }
