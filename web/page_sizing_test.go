@@ -237,6 +237,7 @@ func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
 	}{"after two good minutes": {2 * time.Minute, 100}, "since its start": {0, 35}} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
+				time.Sleep(55 * time.Second) // the relay only sees the end of its first minute
 				reg, began := waybill.NewRegistry(), time.Now()
 				reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error {
 					if time.Since(began) >= c.fastFor {

@@ -126,7 +126,7 @@ func (b *Backlog) SteadyArrivals(receivers []*Receiver) float64 {
 		}
 		rates = append(rates, max(0, arrived)/to.Sub(from).Seconds())
 	}
-	if len(rates) < steadyMinutes {
+	if len(rates) <= steadyMinutes { // the first relay may have started late in the first minute
 		perMinute := 0.0
 		for _, r := range receivers {
 			if r.growth != nil {
