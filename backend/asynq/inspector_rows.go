@@ -40,12 +40,12 @@ func findRecorded(
 ) (t *recordedTask, err error) {
 	var read []int64
 	search := taskrows.Search{ID: id, Event: stored.AsynqOutbox(queue)}
-	// Most tasks add to the small index of these keys, so reading it makes a SERIALIZABLE transaction conflict with theirs.
-	if !generatedID.MatchString(id) {
-		search.UniqueKey = keyOfID(queue, id)
-	}
 	for range changeTries {
 		events, err := rows.Find(ctx, search)
+		if err == nil && search.UniqueKey == "" && labelsCanMiss(id, len(events)) {
+			search.UniqueKey = keyOfID(queue, id)
+			continue
+		}
 		events = append(events, further...)
 		if err != nil || slices.Equal(events, read) {
 			return t, err
@@ -57,6 +57,14 @@ func findRecorded(
 		read = events
 	}
 	return nil, keepsChanging(id)
+}
+
+// labelsCanMiss reports whether a search that has found that many labels also has to look for the task's unique key.
+// That is the case for an id that was used many times, and for one that may belong to a task without a label, unless
+// type unlabelled finds it anyway. Other searches leave that index alone. It is small and most tasks add to it, so
+// reading it makes a SERIALIZABLE transaction conflict with theirs.
+func labelsCanMiss(id string, found int) bool {
+	return found >= taskrows.Newest || (found == 0 && !generatedID.MatchString(id))
 }
 
 // changeTries limits how often other callers may change a task during one call. No lock keeps them out.

@@ -1,6 +1,7 @@
 package asynq_test
 
 import (
+	"context"
 	"crypto/sha256"
 	"database/sql"
 	"errors"
@@ -10,11 +11,15 @@ import (
 
 	"github.com/google/uuid"
 	hibiken "github.com/hibiken/asynq"
+	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 func TestLabelsOfNewTasksAreAppendedToTheIndex(t *testing.T) {
@@ -88,11 +93,11 @@ func TestAProgramCanUseAGeneratedIDAgain(t *testing.T) {
 // rows keep the two reminders apart from each other and from the new tasks.
 func TestCancellingOldTasksKeepsTransactionsSerializable(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
+	test := func(t *testing.T, option func(n int) hibiken.Option) {
 		b := setupInspect(t, stores.Postgres(t, shared))
 		var reminders []string
-		for range 2 {
-			reminders = append(reminders, b.enqueue(hibiken.NewTask("ok", nil), hibiken.ProcessIn(24*time.Hour)).ID)
+		for n := range 2 {
+			reminders = append(reminders, b.enqueue(hibiken.NewTask("ok", nil), hibiken.ProcessIn(24*time.Hour), option(n)).ID)
 			b.db.Exec(`
 				WITH e AS (
 					INSERT INTO #event (name, version, payload, correlation_id, dedupe_key)
@@ -109,9 +114,55 @@ func TestCancellingOldTasksKeepsTransactionsSerializable(t *testing.T) {
 		txs := []*sql.Tx{b.begin(sql.LevelSerializable), b.begin(sql.LevelSerializable)}
 		for i, tx := range txs {
 			b.ok(b.inspector.DeleteTaskTx(t.Context(), waybill.FromSQL(tx), b.queue, reminders[i]))
+		}
+		for _, tx := range txs {
 			_, err := b.outbox.Enqueue(t.Context(), waybill.FromSQL(tx), hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
 			b.ok(err)
 		}
 		b.ok(errors.Join(txs[0].Commit(), txs[1].Commit()))
+	}
+	bubble.Run(t, "generated ids", func(t *testing.T) {
+		test(t, func(int) hibiken.Option { return hibiken.MaxRetry(1) })
+	})
+	bubble.Run(t, "TaskID", func(t *testing.T) {
+		test(t, func(n int) hibiken.Option { return hibiken.TaskID(fmt.Sprint("order-", n)) })
+	})
+}
+
+func TestInspectorFindsTheOldestUseOfAnID(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		id := uuid.NewString()
+		for range taskrows.Newest + 1 {
+			b.enqueue(hibiken.NewTask("ok", nil), hibiken.TaskID(id))
+			b.ok(b.inspector.DeleteTask(b.queue, id))
+			time.Sleep(time.Millisecond) // labels have the time in milliseconds
+		}
+		_, err := b.store.Retry(b.Context(), store.Filter{IDs: []int64{1}, Status: waybill.Cancelled})
+		b.ok(err)
+		b.wantState(id, "pending")
+	})
+}
+
+func TestANewIDNeedsNoGrantToReadDeliveries(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupInspect(t, stores.Postgres(t, shared))
+		b.store.Info().Registry.Add(waybill.Receiver{
+			Key: "audit", Event: "waybill.asynq." + b.queue, Run: func(context.Context, *waybill.Delivery) error { return nil },
+		})
+		tx, role := b.begin(sql.LevelDefault), pgx.Identifier{services.Unique(t)}.Sanitize()
+		defer tx.Rollback()
+		_, err := tx.Exec("CREATE ROLE " + role + "; GRANT USAGE ON SCHEMA waybill TO " + role + "; GRANT SELECT, INSERT ON waybill.event TO " +
+			role + "; GRANT INSERT ON waybill.delivery TO " + role + "; SET LOCAL ROLE " + role)
+		b.ok(err)
+		_, err = b.outbox.Enqueue(t.Context(), waybill.FromSQL(tx), hibiken.NewTask("ok", nil), hibiken.Queue(b.queue))
+		b.ok(err)
+		var deliveries, keys int
+		_, err = tx.Exec("RESET ROLE")
+		b.ok(errors.Join(err, tx.QueryRow("SELECT count(*), count(unique_key_1) FROM waybill.delivery").Scan(&deliveries, &keys)))
+		if deliveries != 2 || keys != 1 {
+			t.Errorf("%d of %d deliveries have a key, want 1 of 2", keys, deliveries)
+		}
 	})
 }

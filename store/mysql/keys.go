@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // A unique index cannot keep keys unique here, because after a rollback InnoDB turns the locks of those who have waited for
@@ -31,7 +32,7 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 		// No other event can have the label of a task, or the key of an id that was just generated.
 		isNew := func(key store.Key) bool {
 			if key.Place == firstUniqueKey {
-				return stored.HasNewID(plan.Event.Name, plan.DedupeKey)
+				return key.Text == rows.NewKey(plan)
 			}
 			return key.Place == dedupeKey && stored.IsTaskLabel(key.Text) && strings.HasPrefix(plan.Event.Name, stored.OwnPrefix)
 		}

@@ -8,11 +8,11 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // fireOneSQL writes one event for a few receivers, as most transactions do. It is close to the plain statement at
@@ -39,7 +39,8 @@ WITH written AS (
 ), deliveries AS (
     INSERT INTO waybill.delivery (event_id, receiver, target, target_digest, max_attempts, available_at, due_at,
            unique_key_1)
-    SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, ` + earliest + `), due_at, @new_key::text
+    SELECT id, receiver, target, digest, max_attempts, COALESCE(held_at, ` + earliest + `), due_at,
+           CASE receiver WHEN @name::text THEN @new_key::text END
       FROM written, (VALUES ` + strings.Join(values, ",") + `) AS d (receiver, target, digest, max_attempts, held_at, due_at)
 )
 SELECT id FROM written`
@@ -79,16 +80,15 @@ func (f *firedEvents) oneEventSQL() (texts guarded, ok bool) {
 	return texts, ok
 }
 
-// newKey returns the only unique key of one event if that key can't be in use, and otherwise "".
+// newKey returns the key of a task's new id, which can't be in use. It returns "" if the event has any other unique key.
 func (f *firedEvents) newKey() string {
-	if len(f.deliveries) != 1 || !stored.HasNewID(f.plans[0].Event.Name, f.plans[0].DedupeKey) {
-		return ""
+	newKey := rows.NewKey(f.plans[0])
+	for _, d := range f.deliveries {
+		if slices.ContainsFunc(d.UniqueKeys, func(key string) bool { return key != "" && key != newKey }) {
+			return ""
+		}
 	}
-	var keys [2]string
-	if copy(keys[:], f.deliveries[0].UniqueKeys); keys[1] != "" {
-		return ""
-	}
-	return keys[0]
+	return newKey
 }
 
 // oneEventArgs gives the map its size, because its growth was a quarter of all that Fire allocated.

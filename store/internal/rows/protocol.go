@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/lanes"
 	"github.com/waybill-go/waybill/store/internal/turns"
@@ -55,6 +56,16 @@ func (c Claims) KeepCommitted(claimed []store.Claimed, err error) ([]store.Claim
 	}
 	c.Log.Warn("a claim ended before its batch was full", "error", err)
 	return claimed, nil
+}
+
+// NewKey returns the first unique key of an Asynq task whose id has just been generated, and "" for any other event.
+func NewKey(plan *waybill.Plan) string {
+	for _, d := range plan.Deliveries {
+		if d.Receiver == plan.Event.Name && len(d.UniqueKeys) > 0 && stored.HasNewID(plan.Event.Name, plan.DedupeKey) {
+			return d.UniqueKeys[0]
+		}
+	}
+	return ""
 }
 
 // LaneRows are what a store reads to describe lanes.
