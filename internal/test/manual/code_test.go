@@ -23,7 +23,7 @@ const (
 func pages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	for _, pattern := range []string{repository + "*.md", docs + "*.md", docs + "*/*.md"} {
+	for _, pattern := range []string{repository + "*.md", repository + "bench/*.md", docs + "*.md", docs + "*/*.md"} {
 		paths, err := filepath.Glob(pattern)
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("no page matches %s: %v", pattern, err)
