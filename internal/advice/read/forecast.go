@@ -41,10 +41,7 @@ func (b *Backlog) measure(r *Receiver) {
 	r.Rates = Rates{DonePerMinute: succeeded / span, settled: settled / span}
 	began := r.measureSpeedUp(begin, times)
 	if in, _ := b.arrivals(r, samples, began, times); len(samples) > 1 {
-		if in < r.settled/20 { // the backlog and the outcomes are not counted at the same moment
-			in = 0
-		}
-		r.InPerMinute = &in
+		r.InPerMinute = new(r.withoutNoise(in))
 	}
 	later := Where(samples, func(s store.Tally) bool { return b.sampledAt(s.Minute, times).After(r.WaitsSince) })
 	if in, known := b.arrivals(r, later, began, times); known {
@@ -110,6 +107,15 @@ func (b *Backlog) arrivals(
 	return (settled + grown) / span.Minutes(), span >= time.Minute || r.isMeasurable(settled, span)
 }
 
+// withoutNoise returns the arrivals per minute, or 0 if they are within the error of their measurement. The backlog and
+// the outcomes aren't counted at the same moment, so a backlog that only drains seems to get a few arrivals.
+func (r *Receiver) withoutNoise(arrivals float64) float64 {
+	if arrivals < r.settled/20 {
+		return 0
+	}
+	return arrivals
+}
+
 // SteadyArrivals returns how many deliveries arrive for receivers each second, whether or not they have run. A burst
 // must not count, so this is the rate that three of the last minutes have reached, and it falls when the traffic stops.
 // Until relays have counted the deliveries for that long, it is the rate since the oldest waiting delivery came.
@@ -130,7 +136,7 @@ func (b *Backlog) SteadyArrivals(receivers []*Receiver) float64 {
 		perMinute := 0.0
 		for _, r := range receivers {
 			if r.growth != nil {
-				perMinute += max(0, r.settled+*r.growth)
+				perMinute += r.withoutNoise(r.settled + *r.growth)
 			}
 		}
 		return perMinute / 60
