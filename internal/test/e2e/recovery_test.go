@@ -137,7 +137,7 @@ func TestALiveWorkerIsNotMistakenForAKilledOne(t *testing.T) {
 			})
 			r.awaitQualified(1)
 			poll.Until(t, "the victim's log line", func() bool { return strings.Contains(r.victim.Log(), "through a proxy") })
-			if listed := r.run("bridge", "processes"); strings.Count(listed, "its runs would wait for their leases") != 1 {
+			if listed := r.run("bridge", "processes"); strings.Count(listed, "its runs only restart once their leases expire") != 1 {
 				t.Errorf("the list doesn't name the worker behind the proxy:\n%s", listed)
 			}
 			cut()
