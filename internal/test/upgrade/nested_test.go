@@ -16,10 +16,10 @@ import (
 
 const release080 = "7-432d472f"
 
-// loadParcels loads the recording of 0.8.0, and declares only the receivers of its batch and its failures.
-func (b *testBundle) loadParcels() {
-	b.load(release080).options.Registry = waybill.NewRegistry()
-	for key, event := range map[string]string{"refund": "parcel.failed", "import": "row", "report": "imported"} {
+// declareOnly replaces the registry with receivers that record their runs. The map has the event of each receiver.
+func (b *testBundle) declareOnly(receivers map[string]string) {
+	b.options.Registry = waybill.NewRegistry()
+	for key, event := range receivers {
 		b.options.Registry.Add(waybill.Receiver{Key: key, Event: event, Run: func(context.Context, *waybill.Delivery) error {
 			b.mu.Lock()
 			defer b.mu.Unlock()
@@ -27,6 +27,11 @@ func (b *testBundle) loadParcels() {
 			return nil
 		}})
 	}
+}
+
+// loadParcels loads the recording of 0.8.0, and declares only the receivers of its batch and its failures.
+func (b *testBundle) loadParcels() {
+	b.load(release080).declareOnly(map[string]string{"refund": "parcel.failed", "import": "row", "report": "imported"})
 	b.options.Registry.Add(waybill.Receiver{
 		Key: "ship", Event: "parcel", Options: waybill.Options{OnFailure: "parcel.failed"},
 		Run: func(context.Context, *waybill.Delivery) error { return waybill.Permanent(context.Canceled) },
@@ -73,5 +78,19 @@ func TestStoreOfRelease080IsMigratedWhileItIsOpen(t *testing.T) {
 		b.migrate()
 		b.must(st.Heartbeat(b.Context(), store.Process{ID: "worker", Kind: "worker"}))
 		b.equal("it knows the column after a heartbeat", tables.Knows("batch.parent_id"), true)
+	})
+}
+
+func TestNestedBatchesOfFormat8(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.load(8).declareOnly(map[string]string{"copy": "file", "zip": "copied", "send": "exported"})
+		want := b.allRows()
+		b.migrate()
+		b.equal("rows", b.allRows(), want)
+		b.expectNewDefinitions()
+		st := b.open()
+		afterTheRecording(st)
+		b.deliver(st, "copy", "zip", "send")
+		b.equal("the order of the runs", b.ran, []string{"copy", "zip", "send"})
 	})
 }

@@ -1,8 +1,8 @@
-// Mysqlshop is the shop on MySQL. It compiles with every release that has a MySQL store.
+// Sqlshop is the shop on MySQL or SQLite. It compiles with every release since 0.8.0, and migrates when it starts.
 //
-//	mysqlshop DSN REDIS_URL [features]
+//	sqlshop DSN|sqlite:PATH REDIS_URL [features]
 //
-// With features, it also has an ordered receiver and a subscriber, which that commit refuses.
+// With features, it also has an ordered receiver and a subscriber.
 package main
 
 import (
@@ -14,6 +14,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -24,7 +25,9 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 type (
@@ -66,12 +69,19 @@ func registry() *waybill.Registry {
 	return reg
 }
 
+func open(ctx context.Context, source string) (*sql.DB, store.Store) {
+	if path, ok := strings.CutPrefix(source, "sqlite:"); ok {
+		st := must(sqlite.Open(ctx, path, registry()))
+		return st.DB(), st
+	}
+	must(mysql.Migrate(ctx, source))
+	return must(sql.Open("mysql", source)), must(mysql.Open(ctx, source, registry()))
+}
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	db := must(sql.Open("mysql", os.Args[1]))
-	must(mysql.Migrate(ctx, os.Args[1]))
-	st := must(mysql.Open(ctx, os.Args[1], registry()))
+	db, st := open(ctx, os.Args[1])
 
 	redis, config := must(asynq.ParseRedisURI(os.Args[2])), asynq.Config{Concurrency: 4}
 	outbox, server := must(waybillasynq.NewOutbox(st, redis, config)), asynq.NewServer(redis, config)
@@ -99,10 +109,10 @@ func main() {
 }
 
 // place places an order while the shop is open, and returns the time of its Fire.
-func place(ctx context.Context, db *sql.DB, st *mysql.Store, outbox *waybillasynq.Outbox, account string) (took time.Duration) {
+func place(ctx context.Context, db *sql.DB, st store.Store, outbox *waybillasynq.Outbox, account string) (took time.Duration) {
 	tx := must(db.BeginTx(ctx, nil))
 	inserted := must(tx.Exec("INSERT INTO orders (has_features) SELECT ? FROM open", hasFeatures))
-	if id := must(inserted.LastInsertId()); id != 0 {
+	if id := must(inserted.LastInsertId()); must(inserted.RowsAffected()) > 0 {
 		began := time.Now()
 		must(st.Fire(ctx, waybill.FromSQL(tx), waybill.Envelope{Event: placed{id}, DedupeKey: fmt.Sprint(id)}))
 		took = time.Since(began)
