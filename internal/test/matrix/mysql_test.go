@@ -23,7 +23,7 @@ func mysqlSuites(t *testing.T, spec string) {
 	for _, suite := range []struct{ name, command string }{
 		{"store", "make test-system PKG=./store/mysql RUN=."},
 		{"named", "make test-system RUN=MySQL"},
-		{"subtests", "make test-mysql ARGS='-tags system' JOBS=1 SYSTEM_FILES="}, // also the packages with only system tests
+		{"subtests", `make test-mysql ARGS='-tags system' JOBS=1 PKG="$(internal/test/select.sh store-packages | xargs)"`},
 	} {
 		t.Run(suite.name, func(t *testing.T) {
 			began := time.Now()
