@@ -24,6 +24,7 @@ func BenchmarkPages(b *testing.B) {
 			fillForPages(db)
 			for _, page := range []string{
 				"", "deliveries", "delivery/1", "receivers", "schedules", "subscriptions",
+				"errors", "batches", "incoming", "limits", "sizing", "sizing/default",
 				"receiver?name=r1", "receiver?name=r1&range=day", "receiver?name=r1&range=week", "receiver?name=r0&range=week",
 			} {
 				b.Run(page, func(b *testing.B) {
