@@ -58,7 +58,7 @@ func (a *action) addFlags(cmd *cobra.Command, rows string) {
 func (a *action) addQuestionFlags(cmd *cobra.Command, rows string) {
 	a.By = operator()
 	flags := cmd.Flags()
-	flags.BoolVar(&a.DryRun, "dry-run", false, "print how many "+rows+" would be changed, without changing them")
+	flags.BoolVar(&a.DryRun, "dry-run", false, "print how many "+rows+" would be changed, without changing anything")
 	flags.BoolVar(&a.yes, "yes", false,
 		fmt.Sprintf("don't ask for confirmation when changing more than %d %s", askedAbove, rows))
 	flags.StringVar(&a.Reason, "reason", "", reasonUsage)

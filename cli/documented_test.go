@@ -9,11 +9,11 @@ import (
 func TestDocumentedLimits(t *testing.T) {
 	t.Parallel()
 	page.CompareLimits(t, "cli", map[string]int64{
-		"line of a file":                           maxLine,
-		"`fire --max-mib`":                         maxEventMiB,
-		"log lines that wait for a blocked reader": maxLogQueue,
-		"events of `demo --file`":                  maxDemoEvents,
-		"size of `demo --file`":                    maxDemoBytes,
-		"lines of `--arrivals-from`":               maxArrivals,
+		"line of a file":   maxLine,
+		"`fire --max-mib`": maxEventMiB,
+		"log lines buffered while the output is blocked": maxLogQueue,
+		"events of `demo --file`":                        maxDemoEvents,
+		"size of `demo --file`":                          maxDemoBytes,
+		"lines of `--arrivals-from`":                     maxArrivals,
 	})
 }

@@ -80,7 +80,8 @@ func newBacklog(c *Collector, config Config) *backlog {
 		"1 for the state of each schedule: active, paused, failing or undeclared.", "schedule", "state")
 	b.overdue = gauge("schedule_overdue_seconds",
 		"How long a schedule has been overdue; 0 for the first 30 seconds and while paused.", "schedule")
-	b.fired = gauge("schedule_last_timestamp_seconds", "A schedule's latest regular time that has fired.", "schedule")
+	b.fired = gauge("schedule_last_timestamp_seconds",
+		"The most recent scheduled time that has fired, not counting manual runs.", "schedule")
 	b.processes = gauge("processes", "Running relays and workers. A process has a relay for each of its lanes.", "kind")
 	b.lost = gauge("lost_workers", "Workers that have ended without a clean stop in the last hour, as after a kill.")
 	b.slots = gauge("slots", "Slots of all workers: busy and free.", "state")

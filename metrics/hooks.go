@@ -93,7 +93,8 @@ func (c *Collector) WorkerHooks() worker.Hooks {
 }
 
 func (c *Collector) addWorkerMetrics() {
-	queueWait := c.histogram("queue_wait_seconds", "Time from a relay's claim to a worker's take.", "lane")
+	queueWait := c.histogram("queue_wait_seconds",
+		"Time from when a relay claims a delivery until a worker starts it.", "lane")
 	refused := c.counter("refused_total", "Late or repeated messages that the worker refused.", "reason")
 	refusedSeconds := c.counter("refused_seconds_total", "Time that refused messages occupied the worker's slots.",
 		"reason")

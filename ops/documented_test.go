@@ -9,6 +9,6 @@ import (
 func TestDocumentedLimits(t *testing.T) {
 	t.Parallel()
 	documented.CompareLimits(t, "ops", map[string]int64{
-		"deliveries in the set of a dry run": maxParsedSet,
+		"deliveries that one dry run can select": maxParsedSet,
 	})
 }

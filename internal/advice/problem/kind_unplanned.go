@@ -16,8 +16,8 @@ const Unplanned Kind = "unplanned"
 
 var unplannedKind = definition{
 	Kind: Unplanned,
-	Meaning: "The relay of a subscriber, or of a receiver that a failure event has set aside, is running, " +
-		"but still hasn't created the deliveries for an event after 2 minutes. " +
+	Meaning: "A running relay still hasn't created a receiver's deliveries 2 minutes after the event. " +
+		"That can happen to a subscriber, or to a receiver of a failure event if its key or targets function fails. " +
 		"This is also reported when such an event has lost its place in the order.",
 	Reporters: []reporter{unplanned},
 	Unless:    allWritesRefused,

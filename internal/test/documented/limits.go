@@ -19,7 +19,7 @@ var limitsOfPackages = map[string][]string{
 	"cli": {
 		"line of a file",
 		"`fire --max-mib`",
-		"log lines that wait for a blocked reader",
+		"log lines buffered while the output is blocked",
 		"events of `demo --file`",
 		"size of `demo --file`",
 		"lines of `--arrivals-from`",
@@ -27,8 +27,8 @@ var limitsOfPackages = map[string][]string{
 	"declare": {
 		"receivers file",
 		"fields and items of a receivers file",
-		"values of a receivers file, with its aliases",
-		"text of a receivers file, with its aliases",
+		"values in a receivers file, after expanding aliases",
+		"size of a receivers file, after expanding aliases",
 	},
 	"web": {
 		"users file of the dashboard",
@@ -44,7 +44,7 @@ var limitsOfPackages = map[string][]string{
 		"relays of `simulate`",
 		"lease that `size` calculates",
 	},
-	"ops":     {"deliveries in the set of a dry run"},
+	"ops":     {"deliveries that one dry run can select"},
 	"waybill": {"`claimed_by` of a message"},
 	"amqp": {
 		"body in the outbox for RabbitMQ 3",

@@ -74,10 +74,10 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		"unique keys of a delivery": func(n int) error {
 			return add("a", waybill.Options{}, waybill.Target{Name: "a", UniqueKeys: make([]string, n)})
 		},
-		"schedule name":                         func(n int) error { return every(text(n), "@daily") },
-		"spec of a schedule":                    func(n int) error { return every("a", strings.Repeat("0", n-8)+" * * * *") },
-		"nesting of a receivers file":           func(n int) error { return load(nested(n), "max depth") },
-		"reported mistakes of a receivers file": func(n int) error { return load("receivers:\n"+strings.Repeat("- a\n", n), "correct these first") },
+		"schedule name":                          func(n int) error { return every(text(n), "@daily") },
+		"spec of a schedule":                     func(n int) error { return every("a", strings.Repeat("0", n-8)+" * * * *") },
+		"nesting of a receivers file":            func(n int) error { return load(nested(n), "max depth") },
+		"errors reported for one receivers file": func(n int) error { return load("receivers:\n"+strings.Repeat("- a\n", n), "correct these first") },
 	}
 }
 
