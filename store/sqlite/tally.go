@@ -102,13 +102,16 @@ func (s *step) writeSample(counts []store.Tally) error {
 }
 
 // A receiver without a count in a minute with a sample owed nothing.
+// With OR instead of the UNION, SQLite reads the whole table, which takes 120 ms for a week of 20 receivers.
 const talliesSQL = `
 SELECT minute, receiver, succeeded, failed, retried, expired,
        COALESCE(owed, CASE WHEN EXISTS (
            SELECT * FROM waybill_tally AS s WHERE s.minute = t.minute AND s.receiver = '') THEN 0 ELSE -1 END),
        COALESCE(bytes, 0)
-  FROM waybill_tally AS t
- WHERE minute >= @since OR (minute, receiver) IN (` + lastSuccessesSQL + `)
+  FROM (SELECT minute, receiver FROM waybill_tally WHERE minute >= @since
+         UNION
+        SELECT * FROM (` + lastSuccessesSQL + `))
+ CROSS JOIN waybill_tally AS t USING (minute, receiver)
  ORDER BY minute, receiver`
 
 // lastSuccessesSQL needs two steps in the index for each receiver.
