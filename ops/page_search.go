@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -158,14 +159,11 @@ func ReceiverKey(ctx context.Context, st store.Store, name string) (string, erro
 	if err != nil || known.LaneOf(name) != "" {
 		return name, err
 	}
-	keys := known.ReceiverKeys()
-	counts, err := st.Counts(ctx) // a stopped program reports no receivers
+	keys, err := figures.TableOf(st).Receivers(ctx) // a stopped program reports no receivers
 	if err != nil {
 		return name, err
 	}
-	for _, count := range counts {
-		keys = append(keys, count.Receiver)
-	}
+	keys = append(keys, known.ReceiverKeys()...)
 	for _, key := range []string{
 		name,
 		stored.AsynqOutbox(name),

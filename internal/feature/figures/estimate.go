@@ -30,6 +30,9 @@ const (
 	edgeRows   = 100 // of an estimated part are read for their times
 )
 
+// probesAtOnce limits the ids in one statement. With more than 32,000, MariaDB ignores the index and reads every row.
+const probesAtOnce = 10_000
+
 // Tests lower these.
 var (
 	countedUpTo int64 = 100_000 // owed deliveries
@@ -142,26 +145,14 @@ func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
 // largeParts returns the parts to estimate. It returns none if the others have more than a fifth of the rows, because one
 // pass over the table is then faster than counting those by an index.
 func (t Table) largeParts(ctx context.Context, p probes, now time.Time, exact []string) (map[part]sum, error) {
-	type group struct {
-		part
-		sum
-		pending bool
-	}
-	read := func(r scan.Row, g *group) error {
-		return r.Scan(append([]any{&g.pending, &g.receiver, &g.retrying, &g.span}, g.columns()...)...)
-	}
-	args := named.Args{"ids": p.ids, "from": p.from, "step": p.step, "at": now, "held": stored.OwnKey.Time()}
-	groups, err := sqldb.Find(ctx, t.db.Searching(), "probe the backlog", read, t.sql().estimate.probe, args)
-	parts := map[part]sum{}
+	parts, err := t.probe(ctx, p, now)
 	var estimated, counted int64
-	for _, g := range groups {
-		switch {
-		case !g.pending:
-		case g.retrying || g.span == heldSpan || g.hits < enoughHits || slices.Contains(exact, g.receiver):
-			counted += g.rows
-		default:
-			estimated += g.rows
-			parts[g.part] = g.sum
+	for part, found := range parts {
+		if part.retrying || part.span == heldSpan || found.hits < enoughHits || slices.Contains(exact, part.receiver) {
+			counted += found.rows
+			delete(parts, part)
+		} else {
+			estimated += found.rows
 		}
 	}
 	if estimated < 4*counted {
@@ -170,16 +161,70 @@ func (t Table) largeParts(ctx context.Context, p probes, now time.Time, exact []
 	return parts, err
 }
 
+// probe adds up the pending rows that the probes hit.
+func (t Table) probe(ctx context.Context, p probes, now time.Time) (map[part]sum, error) {
+	type group struct {
+		part
+		sum
+		pending bool
+	}
+	read := func(r scan.Row, g *group) error {
+		return r.Scan(append([]any{&g.pending, &g.receiver, &g.retrying, &g.span}, g.columns()...)...)
+	}
+	parts := map[part]sum{}
+	for ids := range slices.Chunk(p.ids, probesAtOnce) {
+		args := named.Args{"ids": ids, "from": p.from, "step": p.step, "at": now, "held": stored.OwnKey.Time()}
+		groups, err := sqldb.Find(ctx, t.db.Searching(), "probe the backlog", read, t.sql().estimate.probe, args)
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range groups {
+			if g.pending {
+				parts[g.part] = parts[g.part].plus(g.sum)
+			}
+		}
+	}
+	return parts, nil
+}
+
 // example is a count without its LastError, and the delivery that has this error.
 type example struct {
 	store.Count
 	delivery int64
 }
 
+func readName(r scan.Row, e *example) error { return r.Scan(&e.Receiver, &e.delivery) }
+
+func readCount(r scan.Row, e *example) error {
+	return r.Scan(&e.Receiver, &e.Status, &e.Rows,
+		scan.Shown(&e.Oldest), scan.Shown(&e.Newest), scan.Shown(&e.OwedSince), &e.delivery)
+}
+
+// Receivers returns the receivers that store.Store.Counts would report, without reading their pending deliveries.
+// A receiver can be listed more than once.
+func (t Table) Receivers(ctx context.Context) (names []string, err error) {
+	if t.sql() == nil {
+		counts, err := t.store.Counts(ctx)
+		for _, count := range counts {
+			names = append(names, count.Receiver)
+		}
+		return names, err
+	}
+	var pending, others []example
+	db, sql := t.db.Searching().Planned(), t.sql().estimate
+	err = db.Read(ctx, sqldb.Query(&pending, readName, sql.receivers), sqldb.Query(&others, readCount, sql.claimedAndFailed))
+	if err != nil {
+		return nil, fmt.Errorf("find the receivers with deliveries: %w", err)
+	}
+	for _, e := range append(pending, others...) {
+		names = append(names, e.Receiver)
+	}
+	return names, nil
+}
+
 // countBeside counts all deliveries except those of the large parts.
 func (t Table) countBeside(ctx context.Context, large map[part]sum, now time.Time) ([]store.Count, error) {
 	db, sql := t.db.Searching().Planned(), t.sql().estimate
-	readName := func(r scan.Row, e *example) error { return r.Scan(&e.Receiver, &e.delivery) }
 	pending, err := sqldb.Find(ctx, db, "find the receivers with deliveries", readName, sql.receivers)
 	if err != nil {
 		return nil, err
@@ -194,11 +239,7 @@ func (t Table) countBeside(ctx context.Context, large map[part]sum, now time.Tim
 		}
 	}
 	var others []example // last, so that a delivery that is claimed or fails in between is not missed
-	readOther := func(r scan.Row, e *example) error {
-		return r.Scan(&e.Receiver, &e.Status, &e.Rows,
-			scan.Shown(&e.Oldest), scan.Shown(&e.Newest), scan.Shown(&e.OwedSince), &e.delivery)
-	}
-	if err := db.Read(ctx, append(statements, sqldb.Query(&others, readOther, sql.claimedAndFailed))...); err != nil {
+	if err := db.Read(ctx, append(statements, sqldb.Query(&others, readCount, sql.claimedAndFailed))...); err != nil {
 		return nil, fmt.Errorf("count deliveries: %w", err)
 	}
 	for i, one := range pending {

@@ -206,7 +206,21 @@ func (b *backlog) compare() (verdict string, estimated bool) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		b.Errorf("-counted +estimated:\n%s", diff)
 	}
+	b.compareReceivers()
 	return strings.Join(got, "\n"), estimated
+}
+
+func (b *backlog) compareReceivers() {
+	b.Helper()
+	list := func(st store.Store) []string {
+		names, err := figures.TableOf(st).Receivers(b.Context())
+		b.must(names, err)
+		slices.Sort(names)
+		return slices.Compact(names)
+	}
+	if got, want := list(b.Store), list(ownStore{wrapped: b.Store}); !slices.Equal(got, want) {
+		b.Errorf("the receivers with deliveries are %q, but the counts have %q", got, want)
+	}
 }
 
 // inTurn is bubble.Run for subtests that cannot be parallel, because they change the threshold.

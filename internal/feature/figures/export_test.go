@@ -14,6 +14,3 @@ func WithScannedRuns(rows int64, f func()) {
 	scannedRuns = rows
 	f()
 }
-
-// MySQLReceivers is the statement with which an estimate finds the receivers that have pending deliveries.
-var MySQLReceivers = mysql.estimate.receivers
