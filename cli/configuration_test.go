@@ -71,7 +71,7 @@ func commandReference(root *cobra.Command) string {
 		}
 		fmt.Fprintf(&rows, "| %s | %s | %s |\n", name, cmd.Short, strings.Join(names, ", "))
 	}
-	return "\n## Commands\n\nA linked command also has flags of its own.\n\n" +
+	return "\n## Commands\n\nIf a command has flags of its own, its name links to them.\n\n" +
 		"| command | purpose | [shared flags](#shared-flags) |\n|---|---|---|\n" + rows.String() +
 		"\n## Flags of all commands\n\n" + flagTable(flagDocs(root.PersistentFlags())) +
 		"\n## Shared flags\n\n" + flagTable(shared) +

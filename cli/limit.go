@@ -65,10 +65,12 @@ the overrides at the level that you select.`,
 	})
 	flags := cmd.Flags()
 	flags.Func("receiver", "receiver `name`, instead of the argument", once(&request.Receiver))
-	flags.Func("rate", "maximum `rate` of runs, such as 20/s or 100/m, or none", limitValue(&request.Rate, parse.Rate))
+	flags.Func("rate", "maximum `rate` of runs, such as 20/s or 100/m, or none for no limit",
+		limitValue(&request.Rate, parse.Rate))
 	flags.Func("burst", "let up to `N` runs start at once (default one second's worth)",
 		limitValue(&request.Burst, parse.Int))
-	flags.Func("concurrency", "at most `N` deliveries queued or running, or none", limitValue(&request.Concurrency, parse.Int))
+	flags.Func("concurrency", "at most `N` deliveries queued or running, or none for no limit",
+		limitValue(&request.Concurrency, parse.Int))
 	flags.BoolVar(&request.PerKey, "per-key", false, "limit each key separately")
 	flags.Func("target", "limit only this `key`", once(&request.Target))
 	flags.BoolVar(&request.Reset, "reset", false, "restore the declared values")

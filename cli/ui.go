@@ -70,7 +70,7 @@ htpasswd -nB. The roles are read, operate and administer. To let a user see payl
 	cmd.Flags().StringVar(&f.listen, "listen", "127.0.0.1:8080", "`host:port` of the dashboard")
 	cmd.Flags().StringVar(&f.users, "users", "", "`file` with the users and roles")
 	cmd.Flags().StringVar(&f.header, "user-header", "",
-		"`name` of the header in which your proxy passes the user, who gets the operate role")
+		"`name` of the header in which your proxy passes the user; these users get the operate role")
 	cmd.Flags().StringVar(&f.label, "label", "", labelUsage)
 	cmd.Flags().StringVar(&f.traceURL, "trace-url", "", traceURLUsage)
 	a.addKeepFlag(cmd.Flags())

@@ -27,7 +27,8 @@ func (c *Collector) addRelayMetrics() {
 	pollErrors := c.counter("poll_errors_total", "Polls that failed because of the database or the queue.", "lane")
 	claimed := c.counter("claimed_total", "Deliveries that the relay claimed.", "lane")
 	enqueued := c.counter("enqueued_total", "Messages that the queue accepted.", "lane")
-	enqueueErrors := c.counter("enqueue_errors_total", "Batches that the queue did not accept completely.", "lane")
+	enqueueErrors := c.counter("enqueue_errors_total",
+		"Enqueue calls in which the queue didn't accept every message.", "lane")
 	released := c.counter("released_total", "Claimed deliveries that the relay released.", "lane")
 	crashed := c.counter("crashed_total",
 		"Deliveries that failed because too many runs ended without an outcome.", "lane")

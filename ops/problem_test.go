@@ -386,7 +386,7 @@ $ bridge running
 		}, `failed crm crm-lane 1
 1 delivery to crm failed for good, most recently at 00:05:00
 400 Bad Request: total must be a number
-Once you have fixed the cause, retry them:
+Once you have fixed the cause, retry:
 $ bridge retry --receiver crm
 `},
 		{"failed, and dismissed", func(b *testBundle) {

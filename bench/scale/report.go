@@ -17,7 +17,7 @@ type report struct {
 
 // print writes the tables in Markdown.
 func (r report) print(out io.Writer) {
-	table(out, r.Capacity, "deliveries a second | cores: PostgreSQL | program | Redis | connections: firing | Waybill | WAL a second | disk a day",
+	table(out, r.Capacity, "deliveries a second | PostgreSQL cores | program cores | Redis cores | firing connections | Waybill's connections | WAL a second | disk a day",
 		func(n need) []string {
 			rate := whole(n.Rate)
 			if !n.Reached {

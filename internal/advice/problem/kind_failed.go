@@ -24,7 +24,7 @@ var failedKind = definition{
 	RetriesFailed: true,
 	Reporters:     []reporter{failed},
 	Unless:        func(v Verdict, f Finding) bool { return v.Causes[f.Receiver()].Kind == Failing },
-	Remedy:        forReceiver("Once you have fixed the cause, retry them:", command.RetryFailed),
+	Remedy:        forReceiver("Once you have fixed the cause, retry:", command.RetryFailed),
 	Buttons:       failedButtons,
 }
 

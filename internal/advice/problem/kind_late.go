@@ -19,7 +19,8 @@ const Late Kind = "late"
 
 var lateKind = definition{
 	Kind: Late,
-	Meaning: "Deliveries are overdue. They have waited for 5 minutes in a backlog that needs at least 30 more, or for " +
+	Meaning: "Deliveries are overdue. They have waited for 5 minutes in a backlog that will take " +
+		"at least 30 more minutes to clear, or for " +
 		"2 minutes in a queue that has lost them, or they have made no progress for 10 minutes. Any other " +
 		"unexplained delay is reported here too.",
 	Buttons: showDeliveries,

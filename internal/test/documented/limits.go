@@ -53,8 +53,8 @@ var limitsOfPackages = map[string][]string{
 		"names in the outbox for RabbitMQ",
 	},
 	"httpreceiver": {
-		"headers of an HTTP answer",
-		"body of an HTTP answer",
+		"headers of an HTTP response",
+		"body of an HTTP response",
 		"`Retry-After`",
 	},
 	"execreceiver": {"each output of a command"},

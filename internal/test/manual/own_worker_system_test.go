@@ -79,7 +79,7 @@ func serveRiver(ctx context.Context, pool *pgxpool.Pool, config *riverqueue.Conf
 	if err != nil {
 		return err
 	}
-	lasting := context.WithoutCancel(ctx) // its end would cancel your own jobs
+	lasting := context.WithoutCancel(ctx) // otherwise, cancelling ctx would cancel your own jobs
 	if err := client.Start(lasting); err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 func TestDocumentedLimits(t *testing.T) {
 	t.Parallel()
 	documented.CompareLimits(t, "httpreceiver", map[string]int64{
-		"headers of an HTTP answer": new(transport).latest().MaxResponseHeaderBytes,
-		"body of an HTTP answer":    maxBody,
-		"`Retry-After`":             int64(longest),
+		"headers of an HTTP response": new(transport).latest().MaxResponseHeaderBytes,
+		"body of an HTTP response":    maxBody,
+		"`Retry-After`":               int64(longest),
 	})
 }
