@@ -66,7 +66,7 @@ var unconcealedInTables = strings.Fields(
 		"batches.Label " + // it only sets the ids of batches
 		"figures.AddPayloadStarts " + // it takes the texts of a wrapped store from its Events
 		"figures.Estimate " + // it takes the errors of a wrapped store from its Counts and Deliveries
-		"schedule.Name missed.Receivers missed.Watches") // they return names of tables and receivers
+		"schedule.Name figures.Receivers missed.Receivers missed.Watches") // they return names of tables and receivers
 
 // recordingConcealer keeps the types of the results that it gets.
 type recordingConcealer struct {
