@@ -107,7 +107,7 @@ func TestRowsGatherIfTheQueueAsks(t *testing.T) {
 				before := b.count("Claim")
 				for i := range 100 {
 					b.fire("a", 1)
-					b.sleep(10 * time.Millisecond)
+					b.sleep(lookGap - time.Microsecond) // so that a row and a poll never come at the same instant
 					if waiting := i + 1 - len(b.queue.ids()); waiting > 10 || (i == 0 && waiting > 0) {
 						b.Fatalf("%d of %d rows wait for the relay", waiting, i+1)
 					}
@@ -123,6 +123,23 @@ func TestRowsGatherIfTheQueueAsks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAGatheringEndsWithAClaimEvenWithoutANotification(t *testing.T) {
+	test(t, func(b *testBundle) {
+		const length = 60 * time.Millisecond
+		st, notify := b.silent()
+		b.run(Config{Store: st, Poll: time.Hour, Backend: gatheringQueue{b.queue, length}, NoWindow: true})
+		b.sleep(time.Minute + 500*time.Millisecond)
+		b.fire("a", 1)
+		notify()
+		b.sleep(time.Millisecond)
+		b.fire("a", 1)
+		b.sleep(length)
+		if n := len(b.queue.ids()); n != 2 {
+			b.Errorf("%d of 2 rows are enqueued after the gathering", n)
+		}
+	})
 }
 
 // The poll finds rows while no notifications arrive.
