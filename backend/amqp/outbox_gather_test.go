@@ -40,6 +40,26 @@ func TestOnlyABusyOutboxGathers(t *testing.T) {
 	}
 }
 
+// In a conversation, each message is only published after the previous one has arrived.
+func TestAConversationRarelyWaitsForAGathering(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g, began := gathering{length: defaultGathering}, time.Now()
+		var waited time.Duration
+		for range 1000 {
+			wait := g.GatherFor(1)
+			waited += wait
+			time.Sleep(wait + 4*time.Millisecond)
+		}
+		if all := time.Since(began); waited > all/10 || waited <= defaultGathering {
+			t.Errorf("it gathered for %s out of %s, want only an occasional try", waited, all)
+		}
+		if g.GatherFor(2) == 0 {
+			t.Error("it doesn't gather again when messages arrive side by side")
+		}
+	})
+}
+
 func TestALongGatheringIsRefused(t *testing.T) {
 	t.Parallel()
 	_, err := NewOutbox(memstore.New(waybill.NewRegistry()), "amqp://localhost", OutboxOptions{GatherFor: time.Minute})
