@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -8,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
@@ -36,6 +39,9 @@ type lanePage struct {
 	AsynqQueue string    `json:"asynq_queue,omitempty"`
 	Form       *scenario `json:"-"`
 	Picture    *picture  `json:"-"`
+
+	underused bool     // the lane couldn't use all its slots during a backlog
+	halts     []string // why deliveries aren't running, whatever the forecast says
 }
 
 // Name returns the name of the lane.
@@ -46,8 +52,15 @@ func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 // Warnings returns what the measurements say, and the answer for a scenario would hide.
 func (l *lanePage) Warnings() (all []string) {
+	all = slices.Clone(l.halts)
 	if l.Limits != "" {
-		all = strings.Split(l.Limits, "\n")
+		all = append(all, strings.Split(l.Limits, "\n")...)
+	}
+	if load := l.Load; l.underused {
+		all = append(all, fmt.Sprintf("During its backlog, this lane only kept about %.0f of its %s busy. "+
+			"It may share its workers with other lanes, or be waiting for the database or the queue. "+
+			"To match its measured throughput, the inputs below start with a longer run time than the actual %s.",
+			load.Drain*load.Run.Seconds(), words.Count(load.Workers, "slot", "slots"), advice.Short(load.Run.Seconds())))
 	}
 	switch {
 	case l.Load.Run == 0:
@@ -91,15 +104,38 @@ func lane(r *request) (any, error) {
 			return nil, err
 		}
 	}
-	if !r.api {
-		lane.Picture, err = newPicture(lane)
+	if r.api {
+		return lane, nil
 	}
+	if lane.halts, err = r.haltsOf(lane.Name()); err != nil {
+		return nil, err
+	}
+	lane.Picture, err = newPicture(lane)
 	return lane, err
 }
 
-// judge does what the command size --live does with a measurement. It also returns the measured question.
+// haltsOf returns a sentence for each reason why a lane's deliveries aren't running now.
+func (r *request) haltsOf(lane string) (all []string, err error) {
+	now, err := read.OverviewOf(r.Context(), r.Store)
+	if err != nil {
+		return nil, err
+	}
+	if slots, _ := now.Slots(lane); slots == 0 {
+		all = append(all, "No worker is running for this lane. The forecast assumes that you start the slots below.")
+	}
+	for _, pause := range now.Pauses {
+		if cmp.Or(now.LaneOf(pause.Receiver), pause.Lane) == lane {
+			what := cmp.Or(stored.ShownName(pause.Receiver), "This lane")
+			all = append(all, what+" is paused. The forecast assumes that you resume it.")
+		}
+	}
+	return all, nil
+}
+
+// judge does what the command size --live does with a measurement. It also returns the question that scenarios start from.
 func (r *request) judge(name string, running ops.Measurement) (*lanePage, advice.Question) {
 	question := advice.Measured(name, running, r.Store.Info().Registry)
+	slotTime := advice.SlotTime(question) // before New, which resets LowerBound
 	report, err := advice.New(question)
 	lane := &Lane{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
@@ -113,7 +149,9 @@ func (r *request) judge(name string, running ops.Measurement) (*lanePage, advice
 	default:
 		lane.Missing = err.Error()
 	}
-	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue}, question
+	page := &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue, underused: slotTime > question.Load.Run}
+	question.Load.Run = slotTime
+	return page, question
 }
 
 // Share returns a time as a share of the picture that compares the waits with the lease.

@@ -38,7 +38,7 @@ func newPicture(lane *lanePage) (*picture, error) {
 	for _, lines := range paragraphs[1:] {
 		p.Notes = append(p.Notes, strings.Join(lines, " "))
 	}
-	if lane.Limits != "" && sheet.Figures[0].Color == plot.Green { // all is not well, although slots are not the reason
+	if heldUp := lane.Limits != "" || len(lane.halts) > 0; heldUp && sheet.Figures[0].Color == plot.Green {
 		p.Figures[0].Color = ""
 	}
 	p.Tone = p.ToneOf(p.Figures[0])

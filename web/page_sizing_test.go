@@ -282,6 +282,64 @@ func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
 	}
 }
 
+// Each lane alone would need 7 of the worker's 10 slots.
+func TestSizingKnowsThatLanesShareTheirSlots(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		reg := waybill.NewRegistry()
+		for _, lane := range []string{"a", "b"} {
+			reg.Add(waybill.Receiver{Key: lane, Event: "*", Options: waybill.Options{Lane: lane}, Run: func(context.Context, *waybill.Delivery) error {
+				time.Sleep(7 * time.Second)
+				return nil
+			}})
+		}
+		b := &sizingBundle{t: t, store: sqlitetest.Memory(t, reg)}
+		var err error
+		if b.handler, err = New(Config{Store: b.store, Who: Anyone}); err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer stop()
+		logger, _ := logtest.New()
+		running.Go(func() { _ = bridge.Run(ctx, b.store, local.New(), bridge.Options{Slots: 10, Logger: logger}) })
+		for range 150 {
+			if _, err := b.store.FireAll(t.Context(), order); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		b.has("/sizing/a", `class="notice bad"`, "workers can't keep up", "of its 10 slots busy")
+	})
+}
+
+func TestSizingIsNotGreenWhileNothingIsDelivered(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		isGreen := func(texts ...string) bool {
+			time.Sleep(liveEvery)
+			return strings.Contains(b.has("/sizing/mail", texts...), `class="notice good"`)
+		}
+		if isGreen("No worker is running for this lane") {
+			t.Error("the answer is green without a worker")
+		}
+		worker := store.Process{ID: "host:1:aa", Kind: "worker", Lanes: []string{"mail"}, Receivers: []string{"mail.receipt"}, Slots: 20}
+		if err := b.store.Heartbeat(t.Context(), worker); err != nil || !isGreen() {
+			t.Fatalf("the answer isn't green with a worker: %v", err)
+		}
+		for receiver, text := range map[string]string{"": "This lane is paused", "mail.receipt": "mail.receipt is paused"} {
+			if _, err := b.store.Pause(t.Context(), store.PauseRequest{Lane: "mail", Receiver: receiver}); err != nil || isGreen(text) {
+				t.Errorf("the answer is green during a pause: %v", err)
+			}
+		}
+		if page := b.get(http.StatusBadRequest, "/sizing/mail?p50=1"); !strings.Contains(page, "needs a p99") {
+			t.Errorf("a median alone gets no advice: %s", page)
+		}
+	})
+}
+
 // A browser leaves an unchecked box out of the URL, which would mean "as the relays run now".
 func TestSizingCanAskAboutTurningTheWindowOn(t *testing.T) {
 	t.Parallel()

@@ -176,6 +176,11 @@ func (r *Report) onlyLacksReserve() bool { return r.TooFewSlots() && r.LatestEnd
 // Endless reports whether rows arrive at least as fast as they are settled.
 func (r *Report) Endless() bool { return r.endless }
 
+// tooCloseToTell reports whether the load only counts as endless because the measured throughput has an error.
+func (r *Report) tooCloseToTell() bool {
+	return r.endless && r.Load.Samples > 0 && r.question.Load.Arrivals < r.rate()
+}
+
 // AllSlots returns the slots that the Answer is for, including those that stay free.
 func (r *Report) AllSlots() int { return r.Load.Workers + r.FreeSlots }
 

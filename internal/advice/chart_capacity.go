@@ -89,6 +89,8 @@ func (r *Report) backlogText() string {
 	switch net := r.rate() - r.question.Load.Arrivals; {
 	case net < 0:
 		return "The backlog grows by " + rateText(-net) + "."
+	case r.tooCloseToTell():
+		return "The backlog may never clear."
 	case r.endless:
 		return "The backlog never clears."
 	case r.Load.Backlog == 0:

@@ -44,6 +44,9 @@ func (r *Report) figures() []plot.Figure {
 	longest := plot.Figure{Label: r.percentile() + " wait", Value: rough(long), Note: median.Note}
 	end := plot.Figure{Label: "Backlog gone in", Value: rough(r.End), Note: r.percentile() + ": " + rough(r.LatestEnd)}
 	switch {
+	case r.tooCloseToTell():
+		median.Value, median.Note, longest.Value, longest.Note = "–", "may grow", "–", "may grow"
+		end.Value, end.Note, end.Color = "Unknown", "workers barely keep up", plot.Red
 	case r.endless:
 		median.Value, median.Note, longest.Value, longest.Note = "∞", "keeps growing", "∞", "keeps growing"
 		end.Value, end.Note, end.Color = "Never", "workers can't keep up", plot.Red

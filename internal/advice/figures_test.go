@@ -89,3 +89,13 @@ func TestALaneNameStaysTextInTheSheet(t *testing.T) {
 		t.Errorf("the sheet has %+v", document)
 	}
 }
+
+func TestABacklogWithinTheMeasuringErrorIsNotSaidToGrow(t *testing.T) {
+	t.Parallel()
+	q := Question{Load: sizing.NewLoad(500)}
+	q.Load.Drain, q.Load.Samples, q.Load.Arrivals = 5.43, 300, 5.05
+	sheet, err := SheetOf(mustAnswer(t, q), "")
+	if svg := sheet.SVG(); err != nil || !strings.Contains(svg, "may never clear") || strings.Contains(svg, "keeps growing") {
+		t.Errorf("%v: %s", err, svg)
+	}
+}

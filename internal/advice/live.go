@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -56,6 +57,17 @@ func (q *Question) limitTo(m ops.Measurement) {
 	}
 	q.Load.Backlog, q.Load.Run, q.Load.CV, q.Load.Arrivals = m.Limited.Due, own.Load.Run, own.Load.CV, own.Arrivals
 	q.Load.Drain, q.Load.Samples, q.Live.LowerBound = 0, 0, false // the measured rate may be that of the limit
+}
+
+// SlotTime returns how much of the slots' time one delivery of a measured lane takes. That is the run time, unless the
+// lane couldn't use its slots during a backlog, for example because other lanes share them.
+func SlotTime(measured Question) time.Duration {
+	load := measured.Load
+	slots := float64(measured.usable(load.Workers))
+	if load.Samples == 0 || measured.Live.LowerBound || load.Drain*load.Run.Seconds() >= reliedOn*slots {
+		return load.Run
+	}
+	return time.Duration(slots / load.Drain * float64(time.Second))
 }
 
 // Receiver is the advice for the options of a receiver.

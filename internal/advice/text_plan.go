@@ -105,6 +105,8 @@ func (r *Report) outcome() (lines []string) {
 	q, backlog := r.question, words.Count(r.Load.Backlog, "delivery", "deliveries")
 	end := fmt.Sprintf("about %s (%s: %s)", Short(r.End), r.percentile(), Short(r.LatestEnd))
 	switch {
+	case r.tooCloseToTell():
+		return []string{"deliveries arrive about as fast as workers finish them, so a backlog may never clear."}
 	case r.endless:
 		return []string{"deliveries arrive at least as fast as workers finish them, so a backlog never clears."}
 	case r.Load.Backlog == 0 && (q.Load.Arrivals == 0 || (r.partial && !r.Saturated)):

@@ -32,6 +32,8 @@ func (w Workers) Apply(slots int, run time.Duration, cv float64) (int, time.Dura
 	case w.Processes < 0 || w.Processes > mostProcesses:
 		return 0, 0, 0, fmt.Errorf("%d processes: %w", w.Processes, sizing.ErrInvalid)
 	case w.P50 == 0 && w.P99 == 0:
+	case w.P50 > 0 && w.P99 == 0:
+		return 0, 0, 0, fmt.Errorf("p99 %s: %w: a median run time also needs a p99", w.P99, sizing.ErrInvalid)
 	case w.P50 < 0 || w.P99 < w.P50 || (w.P50 == 0 && w.P99 < run):
 		return 0, 0, 0, fmt.Errorf("p99 %s: %w: it must be at least the typical run time of %s",
 			w.P99, sizing.ErrInvalid, cmp.Or(w.P50, run))
