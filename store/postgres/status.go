@@ -166,6 +166,9 @@ SELECT sum(pg_total_relation_size(oid))::bigint FROM pg_class
 // A role sees when its own transactions began, and of others only transaction ids. Then the
 // newest sample that is older says when it began, to the minute. A new snapshot has an old id
 // while an old change is open, so only the change counts then.
+//
+// That estimate is only for sessions whose activity is hidden or not tracked. The server reads a session's activity before
+// its ids, so one that begins a transaction in between also has ids but no start time.
 func databaseSQL(prepared, readOnly string) string {
 	return `
 WITH activity AS MATERIALIZED (SELECT * FROM pg_stat_activity), prepared_xacts AS (SELECT * FROM ` + prepared + `)
@@ -185,6 +188,7 @@ SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind,
           AND datname = current_database() AND pid <> pg_backend_pid()
           AND COALESCE(backend_type, 'client backend') = 'client backend'
           AND pid NOT IN (SELECT pid FROM pg_stat_progress_vacuum)
+          AND (xact_start IS NOT NULL OR backend_type IS NULL OR state = 'disabled')
           AND (xact_start IS NOT NULL OR NOT EXISTS (
               SELECT FROM activity AS change WHERE change.backend_xid = a.backend_xmin AND change.pid <> a.pid
                UNION ALL

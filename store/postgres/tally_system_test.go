@@ -92,6 +92,32 @@ func TestDatabaseNamesAnOldTransaction(t *testing.T) {
 	}
 }
 
+// A view stands in for pg_stat_activity, because the server only shows such a session for an instant.
+func TestATransactionThatIsJustBeginningIsNotOld(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 4)
+	run(t, b.pool, "INSERT INTO waybill.tally (minute, receiver, bytes) VALUES (now() - interval '3 hours', '', 1)")
+	config := b.pool.Config()
+	config.ConnConfig.RuntimeParams["search_path"] = "public, pg_catalog"
+	s := b.open(newPoolOf(t, config))
+	t.Cleanup(func() { run(t, b.pool, "DROP VIEW public.pg_stat_activity") })
+	for session, isOld := range map[string]bool{
+		"'client backend', 'idle'":     false,
+		"'client backend', NULL":       false, // it is still connecting
+		"'client backend', 'disabled'": true,  // track_activities is off
+		"NULL, NULL":                   true,  // it belongs to another role
+	} {
+		run(t, b.pool, `CREATE OR REPLACE VIEW public.pg_stat_activity AS
+			SELECT current_database() AS datname, 1 AS pid, 'shop' AS usename, '' AS application_name, backend_type, state,
+			       NULL::xid AS backend_xid, tally.xmin AS backend_xmin, NULL::timestamptz AS xact_start,
+			       '' AS wait_event, now() AS state_change
+			  FROM waybill.tally, (VALUES (`+session+`)) AS session (backend_type, state)`)
+		if found, err := s.Database(t.Context()); err != nil || (found.Transaction != "") != isOld {
+			t.Errorf("%s: got %+v, %v", session, found, err)
+		}
+	}
+}
+
 // A count of all deliveries takes longer, the more there are. It must not keep the server busy.
 func TestSampleBesideALargeBacklog(t *testing.T) {
 	t.Parallel()

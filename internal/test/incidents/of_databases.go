@@ -38,7 +38,7 @@ func (s *Shop) wantStandby(name string) {
 // The start of a transaction cannot be changed, so a view hides that of PostgreSQL.
 const ageTransactions = `
 CREATE VIEW public.pg_stat_activity AS
-SELECT datname, pid, usename, application_name, backend_type, backend_xid, backend_xmin, wait_event, state_change,
+SELECT datname, pid, usename, application_name, backend_type, backend_xid, backend_xmin, wait_event, state, state_change,
        xact_start - (application_name = 'report')::int * interval '10 minutes' AS xact_start
   FROM pg_catalog.pg_stat_activity;
 DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = public, pg_catalog', current_database()); END $$`
