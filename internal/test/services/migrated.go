@@ -30,7 +30,7 @@ func MigratedIn(t testing.TB, namespace string) string {
 	server := env(t, "WAYBILL_TEST_POSTGRES")
 	kind, script := "waybill_reused_"+namespace, schema.Script(schema.Postgres(namespace).StepsWithSchema(0))
 	if bubble.Inside(t) {
-		kind, script = kind+"_bubble", simulateSQL+script
+		kind, script = kind+"_bubble", simulateSQL+script+fmt.Sprintf(noAutovacuumSQL, namespace)
 	}
 	var d *reused
 	bubble.Outside(t, func() { // the connections outlast the bubble
@@ -57,6 +57,13 @@ func MigratedIn(t testing.TB, namespace string) string {
 	}
 	return d.url
 }
+
+// Autovacuum follows the wall clock, so in simulated time it would change plans and take locks at random moments.
+const noAutovacuumSQL = `;
+DO $$ BEGIN
+    EXECUTE (SELECT string_agg('ALTER TABLE ' || oid::regclass || ' SET (autovacuum_enabled = false)', ';')
+               FROM pg_class WHERE relnamespace = '%s'::regnamespace AND relkind = 'r');
+END $$`
 
 func reserve(t testing.TB, server, kind string) *reused {
 	idle.Lock()
