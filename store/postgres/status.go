@@ -179,7 +179,7 @@ SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind,
        SELECT began,
               format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid), '', pid
          FROM activity AS a
-        CROSS JOIN LATERAL (SELECT COALESCE(xact_start, (
+        CROSS JOIN LATERAL (SELECT COALESCE(xact_start + ` + clockOffsetSQL + `, (
               SELECT minute FROM waybill.tally
                WHERE receiver = '' AND age(tally.xmin) > GREATEST(age(backend_xid), age(backend_xmin))
                ORDER BY minute DESC LIMIT 1), (
@@ -195,10 +195,14 @@ SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind,
               SELECT FROM prepared_xacts WHERE transaction = a.backend_xmin))
           AND began < now() - interval '1 minute'
         UNION ALL
-       SELECT prepared, gid, 'prepared', 0 FROM prepared_xacts
-        WHERE database = current_database() AND prepared < now() - interval '1 minute'
+       SELECT prepared + ` + clockOffsetSQL + `, gid, 'prepared', 0 FROM prepared_xacts
+        WHERE database = current_database() AND prepared < transaction_timestamp() - interval '1 minute'
         ORDER BY 1 LIMIT 1) AS oldest (began, who, kind, pid) ON true`
 }
+
+// clockOffsetSQL converts one of the server's own timestamps to the store's clock. It is zero unless a test has moved
+// that clock.
+const clockOffsetSQL = `(now() - transaction_timestamp())`
 
 // noPreparedSQL is an empty table like pg_prepared_xacts.
 const noPreparedSQL = `

@@ -39,11 +39,19 @@ func TestDatabaseNamesAnOldTransaction(t *testing.T) {
 	})
 	run(t, b.pool, "GRANT USAGE ON SCHEMA waybill TO "+quoted)
 	run(t, b.pool, "GRANT ALL ON ALL TABLES IN SCHEMA waybill TO "+quoted)
+	// A transaction's start can't be changed. This view makes the report an hour older once it has a name.
+	run(t, b.pool, `CREATE VIEW public.pg_stat_activity AS
+		SELECT datname, pid, usename, application_name, backend_type, backend_xid, backend_xmin, wait_event, state,
+		       state_change, xact_start - (application_name = 'monthly report')::int * interval '1 hour' AS xact_start
+		  FROM pg_catalog.pg_stat_activity`)
+	t.Cleanup(func() { run(t, b.pool, "DROP VIEW public.pg_stat_activity") })
+	aged := b.pool.Config()
+	aged.ConnConfig.RuntimeParams["search_path"] = "public, pg_catalog"
 	config := b.pool.Config()
 	config.ConnConfig.User, config.ConnConfig.Password = role, "secret"
 	own := b.open(newPoolOf(t, config))
 	run(t, b.pool, "INSERT INTO waybill.tally (minute, receiver, bytes) VALUES (now() - interval '3 hours', '', 1)")
-	for name, s := range map[string]*Store{"the same role": b.store, "another role": own} {
+	for name, s := range map[string]*Store{"the same role": b.open(newPoolOf(t, aged)), "another role": own} {
 		if err := s.Sample(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -57,13 +65,13 @@ func TestDatabaseNamesAnOldTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tx.Rollback(context.Background())
-		run(t, tx, "SET LOCAL application_name = 'monthly report'")
 		pid := count(t, tx, "SELECT pg_backend_pid()")
 		began := time.Now()
 		s.SetClockOffset(-10 * time.Minute)
 		if found, err := s.Database(t.Context()); err != nil || found.Bytes < 100_000 || found.Transaction != "" {
 			t.Errorf("%s, in the first minute: %+v, %v", name, found, err)
 		}
+		run(t, tx, "SET LOCAL application_name = 'monthly report'")
 		s.SetClockOffset(time.Hour)
 		var found store.Database
 		b.until("the transaction is named", func() bool { // not while a change in another database is open

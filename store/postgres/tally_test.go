@@ -38,3 +38,21 @@ func TestALockedTallyStopsNoHeartbeat(t *testing.T) {
 		}
 	})
 }
+
+// Tests move the clock, as waybilltest.Advance does, while a relay is in the middle of a transaction.
+func TestMovingTheClockDoesNotAgeATransaction(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, 4)
+		tx, err := b.pool.Begin(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tx.Rollback(context.Background())
+		run(t, tx, "SELECT pg_current_xact_id()")
+		b.store.SetClockOffset(12 * time.Hour)
+		if found, err := b.store.Database(t.Context()); err != nil || found.Transaction != "" {
+			t.Errorf("got %+v, %v", found, err)
+		}
+	})
+}
