@@ -120,8 +120,10 @@ func (r *request) haltsOf(lane string) (all []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if slots, _ := now.Slots(lane); slots == 0 {
+	if known := now.Lane(lane); known == nil || known.Workers == 0 {
 		all = append(all, "No worker is running for this lane. The forecast assumes that you start the slots below.")
+	} else if slots, _ := now.Slots(lane); slots == 0 { // such as a RabbitMQ Outbox that can't reach its broker
+		all = append(all, "This lane's workers are running, but can't deliver right now. The forecast assumes that they recover.")
 	}
 	for _, pause := range now.Pauses {
 		if cmp.Or(now.LaneOf(pause.Receiver), pause.Lane) == lane {

@@ -325,7 +325,11 @@ func TestSizingIsNotGreenWhileNothingIsDelivered(t *testing.T) {
 		if isGreen("No worker is running for this lane") {
 			t.Error("the answer is green without a worker")
 		}
-		worker := store.Process{ID: "host:1:aa", Kind: "worker", Lanes: []string{"mail"}, Receivers: []string{"mail.receipt"}, Slots: 20}
+		worker := store.Process{ID: "host:1:aa", Kind: "worker", Lanes: []string{"mail"}, Receivers: []string{"mail.receipt"}}
+		if err := b.store.Heartbeat(t.Context(), worker); err != nil || isGreen("workers are running, but") {
+			t.Fatalf("the answer is green although the worker has no slots: %v", err)
+		}
+		worker.Slots = 20
 		if err := b.store.Heartbeat(t.Context(), worker); err != nil || !isGreen() {
 			t.Fatalf("the answer isn't green with a worker: %v", err)
 		}
