@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/storage/schema"
+	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 // Replicas are a primary from [OwnMySQL] and its semi-synchronous replica.
@@ -48,11 +49,25 @@ func OwnReplicas(t testing.TB, flags ...string) *Replicas {
 	r.Primary = OwnMySQL(t, slices.Concat([]string{"--log-bin=changes", "--server-id=1"}, ofPrimary, flags)...)
 	r.Replica = OwnMySQL(t, slices.Concat([]string{"--log-bin=changes", "--server-id=2", "--read-only"}, ofReplica, flags)...)
 	MySQLExec(t, r.Replica.URL, fmt.Sprintf(follow, r.Primary.port(), MySQLConfig(t, r.Primary.URL).Passwd))
+	// The primary waits for the replica's acknowledgement of every commit, so nothing may commit before it has connected.
+	poll.Until(t, "the replica's connection", r.isConnected)
 
 	password := random(12)
 	MySQLExec(t, r.Primary.URL, fmt.Sprintf("CREATE USER shop IDENTIFIED BY '%s'; GRANT ALL ON waybill.* TO shop", password))
 	r.URL = fmt.Sprintf("mysql://shop:%s@%s/waybill", password, r.Primary.Addr)
 	return r
+}
+
+func (r *Replicas) isConnected() bool {
+	if reason := r.status()["Last_IO_Error"]; reason != "" {
+		r.t.Fatalf("the replica can't follow the primary: %s", reason)
+	}
+	var clients int
+	withMySQL(r.t, r.Primary.URL, func(ctx context.Context, db *sql.DB) error {
+		variable := r.pick("Rpl_semi_sync_source_clients", "Rpl_semi_sync_master_clients")
+		return db.QueryRowContext(ctx, "SHOW GLOBAL STATUS LIKE '"+variable+"'").Scan(new(string), &clients)
+	})
+	return clients > 0
 }
 
 // Detach makes the replica miss all later commits. The primary no longer waits for it.
