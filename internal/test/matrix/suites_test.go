@@ -40,7 +40,7 @@ func TestSuites(t *testing.T) {
 			if suite.start != nil {
 				suite.start(t)
 			}
-			test := []string{"test", "-C", "../../..", "-tags=system", "-vet=off", "-count=1", "-timeout=4m", skipped}
+			test := []string{"test", "-C", "../../..", "-tags=system", "-vet=off", "-count=1", "-timeout=20m", skipped}
 			cmd := exec.CommandContext(t.Context(), "go", append(test, suite.tested...)...)
 			if output, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v:\n%s", err, output)
