@@ -4,14 +4,16 @@ package main
 
 import (
 	"math"
+	"runtime"
 	"sync"
 	"testing"
 )
 
 // The window keeps its guarantees. Without it, package sizing predicts the stale messages.
 //
-// The bursts run at the same time. So each has a tenth of the incident's deliveries, with runs
-// that take ten times as long. `make incident ARGS=-all` runs them in full size.
+// The checks assume that the workers' slots limit the speed, and not the CPU. So each core gets two bursts at a time,
+// and each burst has a tenth of the incident's deliveries, with runs that take ten times as long.
+// `make incident ARGS=-all` runs them in full size.
 func TestAllBursts(t *testing.T) {
 	bursts, _, err := parse([]string{"-all", "-n", "2800", "-run", "440ms"})
 	if err != nil {
@@ -19,10 +21,13 @@ func TestAllBursts(t *testing.T) {
 	}
 	var running sync.WaitGroup // t.Parallel allows only one test for each core
 	defer running.Wait()
+	turns := make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	for _, b := range bursts {
 		for _, b.NoWindow = range []bool{true, false} {
 			b := b
+			turns <- struct{}{}
 			running.Go(func() {
+				defer func() { <-turns }()
 				t.Run(b.Queue+" "+b.Fault+" "+b.window(), func(t *testing.T) {
 					r := mustRun(t, b)
 					for _, problem := range r.problems() {
