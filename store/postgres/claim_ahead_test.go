@@ -20,10 +20,10 @@ func (p *planTables) reads(index string, f func()) (searches, entries int) {
 	counter := func(name string) int {
 		return int(count(p, p.pool, "SELECT "+name+" FROM pg_stat_user_indexes WHERE indexrelname = '"+index+"'"))
 	}
-	p.run(flushCountersSQL)
+	flushCounters(p, p.pool)
 	searches, entries = counter("idx_scan"), counter("idx_tup_read")
 	f()
-	p.run(flushCountersSQL)
+	flushCounters(p, p.pool)
 	return counter("idx_scan") - searches, counter("idx_tup_read") - entries
 }
 

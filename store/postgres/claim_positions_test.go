@@ -161,7 +161,7 @@ SELECT 1, 'mail', int4send(i), 'claimed', 1, now(), now() FROM generate_series(1
 			}
 		}
 		pool.Close() // reports its counters
-		run(t, b.pool, flushCountersSQL)
+		flushCounters(t, b.pool)
 		if read := count(t, b.pool, entriesReadSQL("delivery_claimed")); read > reads*settled {
 			t.Errorf("%d index entries were read %d times: %d in all", settled, 2*reads, read)
 		}

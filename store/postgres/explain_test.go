@@ -226,10 +226,15 @@ func (b bounds) check(t *testing.T, step string, plan explained, c *cost) {
 
 const planTimeout = 5 * time.Minute
 
-// flushCountersSQL makes a session report its counters. Before PostgreSQL 15, a session reports
-// them after a statement if its last report is 500 ms old.
-const flushCountersSQL = `
-DO $$ BEGIN PERFORM pg_stat_force_next_flush(); EXCEPTION WHEN undefined_function THEN PERFORM pg_sleep(0.6); END $$`
+// flushCounters makes a session's statistics visible to the next query. Before PostgreSQL 15, that takes two waits. A
+// session only reports after a statement if its last report is 500 ms old, and a query accepts figures of that age too.
+func flushCounters(t testing.TB, session database) {
+	t.Helper()
+	for range 2 {
+		run(t, session, `
+DO $$ BEGIN PERFORM pg_stat_force_next_flush(); EXCEPTION WHEN undefined_function THEN PERFORM pg_sleep(0.6); END $$`)
+	}
+}
 
 func entriesReadSQL(index string) string {
 	return "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname = '" + index + "'"

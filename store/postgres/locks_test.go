@@ -284,7 +284,7 @@ INSERT INTO waybill.delivery (id, event_id, receiver, target, target_digest, max
 SELECT i, e.id, 'mail', i::text, sha256(i::text::bytea), 5, now(), now() FROM e, generate_series(1, $1::integer) AS i ORDER BY random()`, rows)
 		deadlocks := func() int {
 			for _, conn := range b.pool.AcquireAllIdle(t.Context()) { // each reports its own
-				run(t, conn, flushCountersSQL)
+				flushCounters(t, conn)
 				conn.Release()
 			}
 			return count(t, b.pool, "SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()")

@@ -31,7 +31,7 @@ func TestMissedReadsOnlyItsOwnEvents(t *testing.T) {
 		t.Errorf("read %d and dismissed %d events, want %d", len(read), len(dismissed), fired)
 	}
 	pool.Close() // reports its counters
-	p.run(flushCountersSQL)
+	flushCounters(p, p.pool)
 	for _, index := range []string{"history_event", "delivery_event_id_receiver_target_digest_key", "event_pkey"} {
 		if read := count(t, p.pool, entriesReadSQL(index)); read > 20*fired {
 			t.Errorf("%d entries of %s were read for %d events", read, index, fired)

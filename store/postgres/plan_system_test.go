@@ -408,7 +408,7 @@ func TestReplayBesideAHistory(t *testing.T) {
 		t.Fatalf("created %d deliveries, want %d: %v", n, planBatch, err)
 	}
 	pool.Close() // reports its counters
-	p.run(flushCountersSQL)
+	flushCounters(p, p.pool)
 	if read := count(t, p.pool, entriesReadSQL("history_event")); read > settled/10 {
 		t.Errorf("%d entries of the history were read for %d events", read, planBatch)
 	}

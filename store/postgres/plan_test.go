@@ -112,7 +112,7 @@ func TestRelaysOfOneLane(t *testing.T) {
 			t.Errorf("%d claims for %d rows", n, rows)
 		}
 		pool.Close() // reports its counters
-		p.run(flushCountersSQL)
+		flushCounters(p, p.pool)
 		if read := count(t, p.pool, entriesReadSQL("delivery_due")); read > 60*rows {
 			t.Errorf("%d index entries were read for %d rows", read, rows)
 		}

@@ -43,8 +43,8 @@ func TestPruneBesideAHistory(t *testing.T) {
 // a pool has reported its counters.
 func (p *planTables) rowsRead(pool *pgxpool.Pool) int {
 	p.Helper()
-	run(p, pool, flushCountersSQL)
-	p.run(flushCountersSQL)
+	flushCounters(p, pool)
+	flushCounters(p, p.pool)
 	return count(p, p.pool, `SELECT sum(seq_tup_read + COALESCE(idx_tup_fetch, 0)) FROM pg_stat_user_tables
  WHERE relname IN ('event', 'delivery', 'history')`)
 }

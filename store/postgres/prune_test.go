@@ -209,7 +209,7 @@ SELECT count(*) FROM (SELECT event_id FROM waybill.delivery UNION ALL SELECT eve
 func (b *testBundle) deadlocks() int {
 	b.Helper()
 	for _, conn := range b.pool.AcquireAllIdle(b.Context()) { // each reports its own
-		run(b, conn, flushCountersSQL)
+		flushCounters(b, conn)
 		conn.Release()
 	}
 	return count(b, b.pool, "SELECT deadlocks FROM pg_stat_database WHERE datname = current_database()")
