@@ -64,30 +64,38 @@ SELECT DISTINCT virtualtransaction FROM pg_locks JOIN pg_class AS c ON c.oid = r
 
 // lockBusyTables returns the SQL that goes before a step, or "".
 func lockBusyTables(namespace schema.Postgres, format int, t tries) string {
-	// Fire locks event first, and a take locks delivery first. Takes can finish beside the first lock.
-	const (
-		firing    = "event IN EXCLUSIVE,"
-		inserting = "incoming IN ACCESS EXCLUSIVE,"
-		rest      = "delivery IN ACCESS EXCLUSIVE,event IN ACCESS EXCLUSIVE"
-		settling  = "delivery IN ACCESS EXCLUSIVE,history IN ACCESS EXCLUSIVE"
-		batching  = "batch IN ACCESS EXCLUSIVE,batch_member IN ACCESS EXCLUSIVE"
-	)
-	var locks string
-	switch {
-	case t.try == 1:
-		return ""
-	case format == schema.Serializable:
-		locks = firing + rest
-	case format == columnsFormat && t.try%2 == 0: // a transaction can fire and insert an incoming row in either order
-		locks = inserting + firing + rest
-	case format == columnsFormat:
-		locks = firing + inserting + rest
-	case format == nestedFormat && t.try%2 == 0: // it can also fire and use a batch in either order
-		locks = settling + "," + batching
-	case format == nestedFormat:
-		locks = batching + "," + settling
-	default:
+	orders := lockOrders(format)
+	if t.try == 1 || len(orders) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(lockBusyTablesSQL, namespace, locks, t.holders)
+	return fmt.Sprintf(lockBusyTablesSQL, namespace, strings.Join(orders[(t.try-2)%len(orders)], ","), t.holders)
+}
+
+// lockOrders returns the orders in which Migrate tries to take the locks of a step. A try has to yield to any session
+// that locks two of the tables the other way round, so the order that works depends on the application.
+func lockOrders(format int) [][]string {
+	const (
+		// Fire locks event first, so this lets its transactions drain while takes and acks carry on.
+		firing   = "event IN EXCLUSIVE"
+		event    = "event IN ACCESS EXCLUSIVE"
+		incoming = "incoming IN ACCESS EXCLUSIVE"
+		delivery = "delivery IN ACCESS EXCLUSIVE"
+		history  = "history IN ACCESS EXCLUSIVE"
+		batches  = "batch IN ACCESS EXCLUSIVE,batch_member IN ACCESS EXCLUSIVE"
+	)
+	switch format {
+	case schema.Serializable:
+		return [][]string{{firing, delivery, event}} // a take locks delivery before event
+	case columnsFormat:
+		return [][]string{{incoming, firing, delivery, event}, {firing, incoming, delivery, event}}
+	case nestedFormat:
+		// An ack locks history first if its statement is prepared, and delivery first if it isn't.
+		return [][]string{
+			{firing, history, delivery, batches},
+			{batches, history, delivery},
+			{firing, delivery, history, batches},
+			{batches, delivery, history},
+		}
+	}
+	return nil
 }

@@ -16,8 +16,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
 )
 
 // The step runs as in the team's own tool, without the limits that Migrate sets.
@@ -77,7 +79,8 @@ func TestKilledMigrationRunsAgain(t *testing.T) {
 	}
 }
 
-// The application's transactions take 0.8 s, overlap and never pause. None of them may fail.
+// The application's transactions take 0.8 s, overlap and never pause, and a worker keeps acknowledging. None of them may
+// fail.
 func TestMigratePassesABusyApplication(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -89,6 +92,8 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 		"insert, then fire": {5, [2]string{"insert", "fire"}},
 		"fire, then batch":  {7, [2]string{"fire", "batch"}},
 		"batch, then fire":  {7, [2]string{"batch", "fire"}},
+		"fire, then read":   {7, [2]string{"fire", "read"}},
+		"read, then fire":   {7, [2]string{"read", "fire"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -100,6 +105,8 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 					_, err = b.store.Fire(t.Context(), tx, orderPlaced{1})
 				case "batch":
 					_, err = tx.Exec(t.Context(), `INSERT INTO waybill.batch DEFAULT VALUES`)
+				case "read":
+					_, err = tx.Exec(t.Context(), `SELECT FROM waybill.history`)
 				case "insert":
 					_, err = tx.Exec(t.Context(), `INSERT INTO waybill.incoming (name, payload) VALUES ('order.placed', '{}')`)
 				}
@@ -107,6 +114,17 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 			}
 			var done atomic.Bool
 			var application sync.WaitGroup
+			if err := b.store.Check(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			application.Go(func() { // this takes the locks of an ordinary ack, even though it matches no row
+				ack := store.Ack{Message: waybill.Message{DeliveryID: 1, ClaimedBy: "worker", ClaimedAt: time.Now()}, Status: waybill.Succeeded}
+				for ; !done.Load() && !t.Failed(); time.Sleep(20 * time.Millisecond) {
+					if _, err := b.store.operations.recordOutcomes(t.Context(), []store.Ack{ack}); err != nil {
+						t.Errorf("an ack has failed: %v", err)
+					}
+				}
+			})
 			for range 3 {
 				application.Go(func() {
 					for !done.Load() && !t.Failed() {
