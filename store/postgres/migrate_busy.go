@@ -9,8 +9,9 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-// Steps 3, 6 and 8 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer. Their
-// SQL is released and cannot change. So from its second try on, Migrate takes their locks first, with longer waits.
+// Steps 3, 6 and 8 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer.
+// Step 8 also locks its tables in the opposite order to most acks. Their SQL cannot change, so from its second try on,
+// Migrate takes their locks first, with longer waits and in several orders.
 //
 // A longer wait must not make PostgreSQL end the application's transaction for a deadlock. A session looks for one only
 // once, after it has waited for deadlock_timeout. Two rules ensure that the migration is the one to yield:
