@@ -220,16 +220,16 @@ func change(ctx context.Context, pool *pgxpool.Pool, options Options, f func(cha
 	wait := min(lockWait, options.Timeout/2)
 	options.Timeout = rows.LongTimeout(options.Timeout)
 	o := newOperations(pool, nil, options)
-	giveUp := time.Now().Add(options.Timeout)
+	began := time.Now()
 	holders := ""
 	for try := 1; ; try++ {
 		err := o.changeOnce(ctx, tries{try, holders}, wait, f)
 		if !sqldb.IsLocked(o, err) {
 			return err
 		}
-		blocker := o.blocker(ctx)
+		blocker := o.blocker(ctx, time.Since(began))
 		holders = o.lockHolders(ctx)
-		if time.Now().After(giveUp) || !clock.Sleep(ctx, wait) {
+		if time.Since(began) > options.Timeout || !clock.Sleep(ctx, wait) {
 			return fmt.Errorf("%w: %s", err, blocker)
 		}
 		if try == 1 {
@@ -294,11 +294,13 @@ func (o *operations) changeKey() int64 {
 	return int64(key.Sum64())
 }
 
-// blocker says which session keeps the change waiting, and what to do.
-func (o *operations) blocker(ctx context.Context) string {
+// blocker says which session keeps the change waiting, and what to do. It only blames a transaction that is long or has
+// been open for the whole wait, because ending one of many short ones wouldn't help.
+func (o *operations) blocker(ctx context.Context, waited time.Duration) string {
+	minAge := min(waited, longTransaction).Seconds()
 	var sessions []string
 	err := o.within(ctx, func(ctx context.Context) error {
-		return runUnprepared(ctx, o.pool, query(&sessions, scan.One, blockerSQL, o.namespace, o.changeKey()))
+		return runUnprepared(ctx, o.pool, query(&sessions, scan.One, blockerSQL, o.namespace, o.changeKey(), minAge))
 	})
 	if err != nil || len(sessions) == 0 {
 		return "other sessions lock its tables: try again when fewer programs use them"
@@ -317,6 +319,7 @@ SELECT format('session %s locks its tables (user %s, application %s, %s, transac
   FROM pg_locks AS l
   JOIN pg_stat_activity AS a ON a.pid = l.pid
  WHERE l.granted AND l.pid <> pg_backend_pid() AND a.datname = current_database()
+   AND (a.xact_start IS NULL OR a.xact_start <= now() - make_interval(secs => $3::float8))
    AND (l.relation IN (SELECT c.oid FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace
                         WHERE n.nspname = $1::text)
         OR l.locktype = 'advisory' AND l.objsubid = 1 AND (l.classid::bigint << 32 | l.objid::bigint) = $2::bigint)

@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
+
+// longTransaction is the age at which a migration no longer expects a transaction to end soon.
+const longTransaction = 5 * time.Second
 
 // Steps 3, 6 and 8 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer.
 // Step 8 also locks its tables in the opposite order to most acks. Their SQL cannot change, so from its second try on,
@@ -40,7 +44,7 @@ BEGIN
         IF EXISTS (SELECT FROM pg_locks JOIN pg_stat_activity USING (pid)
                     WHERE granted AND relation = ANY(tables) AND datname = current_database() AND pid <> pg_backend_pid()
                       AND ((i > 1 AND pg_blocking_pids(pid) <> '{}')
-                           OR COALESCE(xact_start < now() - interval '5 seconds',
+                           OR COALESCE(xact_start < now() - interval '%[4]s',
                                        virtualtransaction = ANY('{%[3]s}')))) THEN
             RAISE lock_not_available USING MESSAGE = 'other transactions keep the tables locked';
         END IF;
@@ -69,7 +73,8 @@ func lockBusyTables(namespace schema.Postgres, format int, t tries) string {
 	if t.try == 1 || len(orders) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(lockBusyTablesSQL, namespace, strings.Join(orders[(t.try-2)%len(orders)], ","), t.holders)
+	locks := strings.Join(orders[(t.try-2)%len(orders)], ",")
+	return fmt.Sprintf(lockBusyTablesSQL, namespace, locks, t.holders, longTransaction)
 }
 
 // lockOrders returns the orders in which Migrate tries to take the locks of a step. A try has to yield to any session

@@ -148,6 +148,19 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 	}
 }
 
+func TestMigrateOnlyBlamesALongTransaction(t *testing.T) {
+	t.Parallel()
+	b := setupFormat2(t)
+	began := time.Now()
+	run(t, b.beginAt(pgx.ReadCommitted), "SELECT FROM waybill.delivery")
+	b.until("the transaction is blamed", func() bool {
+		return strings.Contains(b.store.operations.blocker(t.Context(), time.Minute), "pg_terminate_backend")
+	})
+	if age := time.Since(began); age < longTransaction {
+		t.Errorf("the advice is to end a transaction that has only been open for %s", age)
+	}
+}
+
 // Without pg_read_all_stats, a role cannot see when the transactions of other roles began.
 func TestMigrateYieldsToADumpOfAnotherRole(t *testing.T) {
 	t.Parallel()
