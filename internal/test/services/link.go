@@ -99,6 +99,9 @@ func (n *network) dial(ctx context.Context, address string, p protocol) (net.Con
 		requests: make(chan []byte, maxChunks),
 		closed:   make(chan struct{}), activity: clock.NewSignal(),
 	}
+	if p, isMySQL := p.(*mysqlProtocol); isMySQL {
+		p.exchange = l.exchange
+	}
 	n.links.Store(l, true)
 	n.running.Go(l.readRequests)
 	n.running.Go(func() {

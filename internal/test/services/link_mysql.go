@@ -3,13 +3,7 @@ package services
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
-	"time"
 )
-
-// serverClock is how Waybill reads the time in MySQL. The server's own clock cannot be set to a year after 2038, so a link
-// replaces this text by the time of the bubble. The server's timeouts still count on the wall clock.
-const serverClock = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))`
 
 // mysqlProtocol follows the packets of go-sql-driver/mysql, without TLS and compression.
 type mysqlProtocol struct {
@@ -22,11 +16,16 @@ type mysqlProtocol struct {
 	loggedIn   bool
 	withoutEOF bool // the client has asked for results without packets after their columns
 	continued  bool // the server's last packet was a part of a longer one
+
+	timed       map[statementID]*timedStatement // by the id that the client knows
+	onPrepared  func(statementID)
+	exchange    func(request []byte) error // sends a request that doesn't come from the client
+	hidesAnswer bool
 }
 
 const (
-	comQuit, comQuery                          = 0x01, 0x03
-	comPrepare, comLongData, comCloseStatement = 0x16, 0x18, 0x19
+	comQuit, comQuery                                      = 0x01, 0x03
+	comPrepare, comExecute, comLongData, comCloseStatement = 0x16, 0x17, 0x18, 0x19
 
 	packetOK, packetMoreAuth, packetEOF, packetError = 0x00, 0x01, 0xfe, 0xff
 
@@ -34,7 +33,7 @@ const (
 )
 
 func newMySQLProtocol(isBlocked func(thread uint32) bool) *mysqlProtocol {
-	p := &mysqlProtocol{isBlocked: isBlocked}
+	p := &mysqlProtocol{isBlocked: isBlocked, timed: map[statementID]*timedStatement{}}
 	p.next = func(greeting []byte) {
 		if _, rest, found := bytes.Cut(greeting, []byte{0}); found && len(rest) >= 4 { // after the version
 			p.thread = binary.LittleEndian.Uint32(rest)
@@ -55,11 +54,7 @@ func (p *mysqlProtocol) send(data []byte) (request []byte) {
 		case p.loggedIn && sequence == 0:
 			command = payload[0]
 		}
-		if command == comQuery || command == comPrepare {
-			now := fmt.Appendf(nil, "%*d", len(serverClock), time.Now().UnixMicro()) // the packet keeps its length
-			packet = bytes.ReplaceAll(packet, []byte(serverClock), now)
-		}
-		request = append(request, packet...)
+		request = append(request, p.setClock(command, packet)...)
 		if len(payload) < longestPacket {
 			p.next = p.firstAnswer(command)
 		}
@@ -86,6 +81,9 @@ func (p *mysqlProtocol) receive(data []byte) []byte {
 		}
 		p.continued = len(packet)-4 == longestPacket
 	})
+	if p.hidesAnswer {
+		return nil
+	}
 	return data
 }
 
@@ -113,6 +111,7 @@ func (p *mysqlProtocol) readLogin(payload []byte) {
 func (p *mysqlProtocol) readPrepared(payload []byte) {
 	packets := 0
 	if payload[0] == packetOK {
+		p.onPrepared(statementID(payload[1:]))
 		columns, parameters := binary.LittleEndian.Uint16(payload[5:]), binary.LittleEndian.Uint16(payload[7:])
 		packets = p.packetsOfColumns(int(columns)) + p.packetsOfColumns(int(parameters))
 	}
