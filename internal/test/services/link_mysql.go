@@ -125,7 +125,12 @@ func (p *mysqlProtocol) readResult(payload []byte) {
 	case packetOK:
 		p.endResult(statusOfOK(payload))
 	default:
-		p.skip(p.packetsOfColumns(int(payload[0])), p.readRow)
+		columns := int(payload[0])
+		packets := p.packetsOfColumns(columns)
+		if len(payload) == 2 && payload[1] == 0 { // MariaDB doesn't repeat the columns that a newer driver has cached
+			packets -= columns
+		}
+		p.skip(packets, p.readRow)
 	}
 }
 
