@@ -35,7 +35,7 @@ var faults = []struct {
 	{"queue down", "queue is down", func(s *site) { s.down = true }},
 	{"queue paused", "No worker is picking them up|lost messages", func(s *site) { s.paused = true }},
 	{"messages dropped", "No worker is picking them up|lost messages", func(s *site) { s.drops = true }},
-	{"messages rejected", "queue rejects|queue refuses|too large", func(s *site) { s.rejects = true }},
+	{"messages rejected", "queue is rejecting|too large", func(s *site) { s.rejects = true }},
 	{"claim refused", "No relay is picking them up", func(s *site) { s.refuse("UPDATE", "OLD.status = 'pending'") }},
 	{"take refused", "trigger says no|No worker is picking them up|lost messages", func(s *site) { s.refuse("UPDATE", "NEW.taken_at IS NOT NULL") }},
 	{"outcome refused", "trigger says no|without a recorded outcome|never recorded an outcome", func(s *site) { s.refuse("DELETE", "true") }},
@@ -105,7 +105,7 @@ func TestHealthyBacklogIsNotStuck(t *testing.T) {
 					time.Sleep(time.Second)
 					report := s.status()
 					for _, problem := range report.Problems {
-						if strings.Contains(problem.Text, "no progress") {
+						if strings.Contains(problem.Text, "are stuck") {
 							t.Fatalf("false alarm: %+v", problem)
 						}
 					}

@@ -211,7 +211,7 @@ func TestNewKeysPassABacklog(t *testing.T) {
 		b.fireKey("small", 1)
 		for range 10 {
 			time.Sleep(time.Second)
-			if got := b.problems(); strings.Contains(got, "no progress") {
+			if got := b.problems(); strings.Contains(got, "are stuck") {
 				b.Fatal(got)
 			}
 		}
