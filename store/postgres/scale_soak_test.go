@@ -19,16 +19,16 @@ import (
 	"github.com/waybill-go/waybill/web"
 )
 
-// TestAtScale measures what operators do, with 10 million settled and 1 million owed
+// BenchmarkAtScale measures what operators do, with 10 million settled and 1 million owed
 // deliveries. It needs 6 GB on the server's disk:
 //
-//	go test -tags soak -run AtScale -v -timeout 1h ./store/postgres
-func TestAtScale(t *testing.T) {
-	url := services.Postgres(t)
-	pool := newPool(t, url, 1)
-	migrate(t, pool)
-	fillScale(t, pool)
-	measureScale(t, url)
+//	go test -tags soak -run '^$' -bench AtScale -v -timeout 1h ./store/postgres
+func BenchmarkAtScale(b *testing.B) {
+	url := services.Postgres(b)
+	pool := newPool(b, url, 1)
+	migrate(b, pool)
+	fillScale(b, pool)
+	measureScale(b, url)
 }
 
 const (
@@ -37,13 +37,13 @@ const (
 	scaleStep    = 250_000
 )
 
-func fillScale(t *testing.T, pool *pgxpool.Pool) {
-	t.Helper()
+func fillScale(b *testing.B, pool *pgxpool.Pool) {
+	b.Helper()
 	for first := 1; first <= scaleEvents; first += scaleStep {
-		run(t, pool, fillScaleSQL, first, first+scaleStep-1, scaleEvents, scaleSettled)
+		run(b, pool, fillScaleSQL, first, first+scaleStep-1, scaleEvents, scaleSettled)
 	}
-	run(t, pool, fillScaleTallySQL)
-	run(t, pool, "VACUUM (ANALYZE) waybill.event, waybill.delivery, waybill.history, waybill.tally")
+	run(b, pool, fillScaleTallySQL)
+	run(b, pool, "VACUUM (ANALYZE) waybill.event, waybill.delivery, waybill.history, waybill.tally")
 }
 
 // fillScaleSQL adds events with two deliveries each, $1 to $2, as if they had been fired over
@@ -82,32 +82,32 @@ SELECT date_trunc('minute', now()) - make_interval(mins => m), receiver,
 
 // measureScale logs the median of 11 calls, because PostgreSQL can keep a worse plan after 5. The
 // time of the server's process is more exact on a busy machine, so nothing runs in parallel.
-func measureScale(t *testing.T, url string) {
-	config := newPool(t, url, 1).Config()
+func measureScale(b *testing.B, url string) {
+	config := newPool(b, url, 1).Config()
 	config.ConnConfig.RuntimeParams["max_parallel_workers_per_gather"] = "0"
-	pool := newPoolOf(t, config)
-	s := newPlanStore(t, pool, "search", "mail", "crm", "rare", "new")
-	ctx := t.Context()
+	pool := newPoolOf(b, config)
+	s := newPlanStore(b, pool, "search", "mail", "crm", "rare", "new")
+	ctx := b.Context()
 	now, err := s.Now(ctx)
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
-	pid := count(t, pool, "SELECT pg_backend_pid()")
+	pid := count(b, pool, "SELECT pg_backend_pid()")
 	measure := func(name string, call func() (int, error)) {
-		t.Helper()
+		b.Helper()
 		var took, used []time.Duration
 		rows := 0
 		for range 11 {
 			began, before := time.Now(), serverTime(pid)
 			n, err := call()
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				b.Fatalf("%s: %v", name, err)
 			}
 			took, used, rows = append(took, time.Since(began)), append(used, serverTime(pid)-before), n
 		}
 		slices.Sort(took)
 		slices.Sort(used)
-		t.Logf("%-44s %8d rows %8.1f ms %8.1f ms of the server's time", name, rows, ms(took[5]), ms(used[5]))
+		b.Logf("%-44s %8d rows %8.1f ms %8.1f ms of the server's time", name, rows, ms(took[5]), ms(used[5]))
 	}
 
 	status := func() (n int, err error) {
@@ -123,7 +123,7 @@ func measureScale(t *testing.T, url string) {
 	measure("tallies of an hour", func() (int, error) { found, err := s.Tallies(ctx, now.Add(-time.Hour)); return len(found), err })
 	measure("database", func() (int, error) { _, err := s.Database(ctx); return 1, err })
 	measure("sample", func() (int, error) {
-		run(t, pool, "DELETE FROM waybill.tally WHERE minute > now() - interval '2 minutes'")
+		run(b, pool, "DELETE FROM waybill.tally WHERE minute > now() - interval '2 minutes'")
 		return 1, s.Sample(ctx)
 	})
 
@@ -186,13 +186,13 @@ func measureScale(t *testing.T, url string) {
 		after = pruned.Next
 		return int(pruned.Events + pruned.Attempts), err
 	})
-	run(t, pool, "DELETE FROM waybill.delivery WHERE id % 1000 > 0")
-	run(t, pool, "VACUUM waybill.delivery")
+	run(b, pool, "DELETE FROM waybill.delivery WHERE id % 1000 > 0")
+	run(b, pool, "VACUUM waybill.delivery")
 	measure("status without a backlog", status)
 
 	dashboard, err := web.New(web.Config{Store: s, Who: web.Anyone})
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
 	for _, path := range []string{"", "deliveries", "deliveries?q=status:failed", "deliveries?q=receiver:crm+since:1h", "delivery/9234568", "event/4617284", "errors", "sizing", "sizing/default"} {
 		measure("page /"+path, func() (int, error) {
