@@ -79,11 +79,16 @@ SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 
 SOAK = WAYBILL_TEST_LONGER=$(LONGER) $(TEST) -tags soak -count 1 -p 1 -timeout $(LONGER)h $(ARGS)
 
+# The two halves of `make soak` spend much of their time waiting, so they run side by side. Their tests disturb the
+# servers on purpose, which is why the long half gets a second set. On servers that you provide, they take turns.
+SOAK_SERVICES = WAYBILL_SERVICES_DIR="$$($(SERVICES) dir)-soak"
+SOAK_JOBS     = $(if $(WAYBILL_TEST_POSTGRES)$(WAYBILL_TEST_MYSQL)$(WAYBILL_TEST_REDIS)$(WAYBILL_TEST_AMQP),1,$(JOBS))
+
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak matrix services services-stop
+.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak soak-long matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
-build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest: export GOGC ?= 400
+build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest soak-long: export GOGC ?= 400
 
 race race-all: export GORACE = atexit_sleep_ms=0
 
@@ -122,8 +127,9 @@ ifneq ($(ALL),)
 	@$(WITH_SERVICES); $(TOTALS) race-all $(SYSTEM) $(RACE) -run TestRollingRestart ./internal/test/e2e
 endif
 
+# e2e needs the most CPU. It comes first because the other half of a soak begins with tests that mostly wait.
 race-all: ## run the quick tests and the system tests with the race detector
-	@$(WITH_TOOLS); $(TOTALS) $@ $(SYSTEM) $(RACE) $(PKG)
+	@$(WITH_TOOLS); $(TOTALS) $@ $(SYSTEM) $(RACE) $(if $(ALL),./internal/test/e2e) $(PACKAGES)
 	@$(if $(ALL),$(MAKE) --no-print-directory sqlmodule ARGS="-race $(RACEFLAGS) $$ARGS")
 
 # When this is a part of another target, RUN may only match tests of the main module.
@@ -182,8 +188,15 @@ bench-loss: ## count committed orders whose task never runs, with plain Asynq an
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
-soak: $(if $(ALL),race-all) ## run all tests with the race detector, and then the long tests with faults
-	@$(WITH_TOOLS); $(SOAK) $(SOAK_PACKAGES) \
+# The sets of servers start one after the other, so that they choose different ports. Unlike `make -j`, xargs
+# leaves no flags behind for the tests that call make.
+soak: ## run race-all and soak-long side by side (JOBS=1: in turn), or only the long tests of PKG
+	@$(if $(ALL),$(WITH_TOOLS))
+	@$(SOAK_SERVICES) $(SERVICES) up >/dev/null
+	@echo $(if $(ALL),race-all) soak-long | xargs -n 1 -P $(SOAK_JOBS) $(MAKE) --no-print-directory
+
+soak-long: ## run the long tests with faults, and the random tests at full length
+	@export $(SOAK_SERVICES); $(WITH_TOOLS); $(SOAK) $(SOAK_PACKAGES) \
 	$(if $(ALL),&& (cd $(SQLMODULE) && $(SOAK) .) && (cd $(PEERS) && $(SOAK) .))
 
 # Without a package as its argument, go test prints the output at once.
@@ -193,5 +206,6 @@ matrix: ## test other server versions and failovers; needs micromamba (RUN=Suite
 services: ## start PostgreSQL, MariaDB, Redis and RabbitMQ, and print their URLs
 	@$(SERVICES) up
 
-services-stop: ## stop these servers
+services-stop: ## stop these servers, and those of the soak
 	@$(SERVICES) stop
+	@$(SOAK_SERVICES) $(SERVICES) stop

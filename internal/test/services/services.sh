@@ -4,6 +4,7 @@
 #   services.sh up      install what is missing, start what is not running, and
 #                       print four "export NAME=URL" lines on standard output
 #   services.sh stop    stop what "up" started
+#   services.sh dir     print the directory with the servers' files
 #   services.sh tools   install what the system tests need besides these servers
 #   services.sh cpu     print the CPU seconds of PostgreSQL's ended sessions, or 0 for your own server
 #   services.sh spin    install Spin, which checks docs/protocol
@@ -191,9 +192,10 @@ stop() {
 
 case ${1:-} in
 up | stop) "$1" ;;
+dir) echo "$state" ;;
 tools) install_tools ;;
 cpu) postgres_cpu ;;
 spin) install_spin ;;
 drivers) prepare; install_drivers ;;
-*) die "usage: services.sh up|stop|tools|cpu|spin|drivers" ;;
+*) die "usage: services.sh up|stop|dir|tools|cpu|spin|drivers" ;;
 esac
