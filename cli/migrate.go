@@ -25,14 +25,16 @@ programs can keep running in the meantime, unless the tables are still in format
 
 If you use your own migration tool, --print writes the SQL instead of running it. Step N
 upgrades the tables to format N. The SQL is for PostgreSQL, unless --store names another
-kind of database.`,
+kind of database. To upgrade PostgreSQL while your programs are running, print one step
+at a time and add --busy.`,
 		Example: `  bridge migrate --store postgres://app:secret@localhost:5432/app
   bridge migrate --store postgres://app:secret@localhost:5432/app --backend river:
   bridge migrate --store mysql://app:secret@localhost:3306/app
   bridge migrate --status
   bridge migrate --print >waybill.sql
   bridge migrate --print --store mysql: >waybill.sql
-  bridge migrate --print --from 2 >upgrade.sql`,
+  bridge migrate --print --from 2 >upgrade.sql
+  bridge migrate --print --step 8 --busy >step8.sql`,
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{globalsInHelp: storeFlags + queueFlags + logFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -41,8 +43,8 @@ kind of database.`,
 				return usagef("--print and --status exclude each other")
 			case printOnly:
 				return a.printSteps(cmd, steps)
-			case cmd.Flags().Changed("from") || cmd.Flags().Changed("step"):
-				return usagef("--from and --step need --print")
+			case cmd.Flags().Changed("from") || cmd.Flags().Changed("step") || steps.busy:
+				return usagef("--from, --step and --busy need --print")
 			}
 			options, err := a.storeOptions(0)
 			if err != nil {
@@ -58,6 +60,7 @@ kind of database.`,
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the SQL without connecting")
 	cmd.Flags().IntVar(&steps.from, "from", 0, "print only the steps needed to upgrade from this `format`")
 	cmd.Flags().StringVar(&steps.only, "step", "", "print only this `step`: a number, or river")
+	cmd.Flags().BoolVar(&steps.busy, "busy", false, "also print SQL that gets the step's locks on a busy PostgreSQL database")
 	return cmd
 }
 
@@ -122,6 +125,7 @@ func printFormat(cmd *cobra.Command, options wire.StoreOptions) error {
 type stepFlags struct {
 	from int
 	only string
+	busy bool
 }
 
 const riverStep = "river"
@@ -161,7 +165,26 @@ func (a *app) storeSQL(flags stepFlags) (string, error) {
 				flags.only, riverStep, schema.Oldest, newest)
 		}
 	}
-	return schema.Script(steps), err
+	if err != nil || !flags.busy {
+		return schema.Script(steps), err
+	}
+	locks, err := a.lockSQL(steps)
+	return locks + schema.Script(steps), err
+}
+
+// lockSQL refuses several steps, because the first would keep Fire locked out while the next one waits.
+func (a *app) lockSQL(steps []schema.Step) (string, error) {
+	switch {
+	case a.store != "" && !wire.IsPostgres(a.store):
+		return "", usagef("--busy is only for PostgreSQL: leave it out for this store")
+	case len(steps) > 1:
+		return "", usagef("on a busy database, each step needs its own transaction: use --busy with --step, "+
+			"and print steps %d to %d into separate files", steps[0].Format, steps[len(steps)-1].Format)
+	case len(steps) == 0:
+		return "", nil
+	}
+	namespace, err := schema.InPostgres(a.namespace)
+	return namespace.Lock(steps[0].Format), err
 }
 
 func (a *app) queueSQL(flags stepFlags) (string, error) {

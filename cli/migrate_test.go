@@ -41,8 +41,18 @@ func TestMigratePrintsSteps(t *testing.T) {
 		}
 		for args, want := range map[string]string{
 			"--print --from 9": "from 1 to 8", "--print --step 1": "from 2 to 8", "--step 3": "need --print", "--print --status": "exclude",
+			"--busy": "need --print", "--print --busy --from 5": "steps 6 to 8", "--print --busy --store mysql:": "only for PostgreSQL",
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
+		}
+		for args, needsLocks := range map[string]bool{
+			"--step 3": true, "--step 6": true, "--from 7": true, "--step 7": false, "--from 8": false, "--step river": false,
+		} {
+			command := strings.Fields("migrate --print --namespace shop " + args)
+			added, keepsStep := strings.CutSuffix(b.succeeds(append(command, "--busy")...).out, b.succeeds(command...).out)
+			if !keepsStep || strings.Contains(added, `LOCK TABLE "shop".`) != needsLocks {
+				t.Errorf("%s: --busy adds %q", args, added)
+			}
 		}
 	})
 }

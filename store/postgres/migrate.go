@@ -297,7 +297,7 @@ func (o *operations) changeKey() int64 {
 // blocker says which session keeps the change waiting, and what to do. It only blames a transaction that is long or has
 // been open for the whole wait, because ending one of many short ones wouldn't help.
 func (o *operations) blocker(ctx context.Context, waited time.Duration) string {
-	minAge := min(waited, longTransaction).Seconds()
+	minAge := min(waited, schema.LongTransaction).Seconds()
 	var sessions []string
 	err := o.within(ctx, func(ctx context.Context) error {
 		return runUnprepared(ctx, o.pool, query(&sessions, scan.One, blockerSQL, o.namespace, o.changeKey(), minAge))

@@ -79,9 +79,28 @@ func TestKilledMigrationRunsAgain(t *testing.T) {
 	}
 }
 
+func TestMigratePassesABusyApplication(t *testing.T) {
+	besideABusyApplication(t, func(b *testBundle, _ int) error {
+		_, err := Migrate(b.Context(), b.pool)
+		return err
+	})
+}
+
+func TestPrintedLocksPassABusyApplication(t *testing.T) {
+	besideABusyApplication(t, func(b *testBundle, from int) error {
+		const namespace = schema.Postgres("waybill")
+		for _, step := range namespace.Steps(from) {
+			if _, err := b.pool.Exec(b.Context(), namespace.Lock(step.Format)+step.SQL); err != nil {
+				return fmt.Errorf("step %d: %w", step.Format, err)
+			}
+		}
+		return nil
+	})
+}
+
 // The application's transactions take 0.8 s, overlap and never pause, and a worker keeps acknowledging. None of them may
 // fail.
-func TestMigratePassesABusyApplication(t *testing.T) {
+func besideABusyApplication(t *testing.T, upgrade func(b *testBundle, from int) error) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		format int
@@ -139,7 +158,7 @@ func TestMigratePassesABusyApplication(t *testing.T) {
 				})
 				time.Sleep(270 * time.Millisecond)
 			}
-			if _, err := Migrate(t.Context(), b.pool); err != nil {
+			if err := upgrade(b, c.format); err != nil {
 				t.Error(err)
 			}
 			done.Store(true)
@@ -156,7 +175,7 @@ func TestMigrateOnlyBlamesALongTransaction(t *testing.T) {
 	b.until("the transaction is blamed", func() bool {
 		return strings.Contains(b.store.operations.blocker(t.Context(), time.Minute), "pg_terminate_backend")
 	})
-	if age := time.Since(began); age < longTransaction {
+	if age := time.Since(began); age < schema.LongTransaction {
 		t.Errorf("the advice is to end a transaction that has only been open for %s", age)
 	}
 }
@@ -178,6 +197,10 @@ func TestMigrateYieldsToADumpOfAnotherRole(t *testing.T) {
 	options := Options{Timeout: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
 	b.until("the last try yields, and does not wait for the lock", func() bool {
 		_, err := Migrate(t.Context(), b.pool, options)
+		return err != nil && strings.Contains(err.Error(), "other transactions keep the tables locked")
+	})
+	b.until("the printed locks yield too, and give up after lock_timeout", func() bool {
+		_, err := b.pool.Exec(t.Context(), "SET LOCAL lock_timeout = '1500ms';\n"+schema.Postgres("waybill").Lock(columnsFormat))
 		return err != nil && strings.Contains(err.Error(), "other transactions keep the tables locked")
 	})
 	dump.Rollback(t.Context())
