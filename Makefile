@@ -188,12 +188,13 @@ bench-loss: ## count committed orders whose task never runs, with plain Asynq an
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
-# The sets of servers start one after the other, so that they choose different ports. Unlike `make -j`, xargs
-# leaves no flags behind for the tests that call make.
-soak: ## run race-all and soak-long side by side (JOBS=1: in turn), or only the long tests of PKG
+# The sets of servers start one after the other, so that they choose different ports. This uses xargs because
+# `make -j` would pass its job server in MAKEFLAGS to the tests that call make.
+soak: ## run race-all and soak-long side by side (with PKG, only soak-long)
 	@$(if $(ALL),$(WITH_TOOLS))
 	@$(SOAK_SERVICES) $(SERVICES) up >/dev/null
-	@echo $(if $(ALL),race-all) soak-long | xargs -n 1 -P $(SOAK_JOBS) $(MAKE) --no-print-directory
+	@echo $(if $(ALL),race-all) soak-long | xargs -n 1 -P $(SOAK_JOBS) $(MAKE) --no-print-directory \
+	|| { echo 'The soak has failed. Search the output above for FAIL.' >&2; exit 1; }
 
 soak-long: ## run the long tests with faults, and the random tests at full length
 	@export $(SOAK_SERVICES); $(WITH_TOOLS); $(SOAK) $(SOAK_PACKAGES) \

@@ -58,6 +58,17 @@ func TestFailingRunEndsWithACommandThatRepeatsIt(t *testing.T) {
 	}
 }
 
+func TestSoakRunsBothHalvesAndFailsIfEitherDoes(t *testing.T) {
+	t.Parallel()
+	dir := newRepository(t, "")
+	for _, failing := range []string{"race-all", "soak-long"} {
+		out := outputOfFailure(t, dir, `echo 'echo ran $2; [ $2 != `+failing+` ]' >half.sh && make soak MAKE='sh half.sh'`)
+		if !strings.Contains(out, "ran race-all") || !strings.Contains(out, "ran soak-long") {
+			t.Errorf("with a failure in %s, only this ran:\n%s", failing, out)
+		}
+	}
+}
+
 // newRepository returns a folder with the real Makefile, no servers, and a package p in each of two modules.
 func newRepository(t *testing.T, tests string) string {
 	t.Helper()
