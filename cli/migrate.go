@@ -25,8 +25,8 @@ programs can keep running in the meantime, unless the tables are still in format
 
 If you use your own migration tool, --print writes the SQL instead of running it. Step N
 upgrades the tables to format N. The SQL is for PostgreSQL, unless --store names another
-kind of database. To upgrade PostgreSQL while your programs are running, print one step
-at a time and add --busy.`,
+kind of database. To migrate a PostgreSQL database while your programs are running, print
+one step at a time and add --busy.`,
 		Example: `  bridge migrate --store postgres://app:secret@localhost:5432/app
   bridge migrate --store postgres://app:secret@localhost:5432/app --backend river:
   bridge migrate --store mysql://app:secret@localhost:3306/app
@@ -41,6 +41,8 @@ at a time and add --busy.`,
 			switch {
 			case printOnly && status:
 				return usagef("--print and --status exclude each other")
+			case steps.busy && a.store != "" && !wire.IsPostgres(a.store):
+				return usagef("--busy is only for PostgreSQL, so leave it out for this store")
 			case printOnly:
 				return a.printSteps(cmd, steps)
 			case cmd.Flags().Changed("from") || cmd.Flags().Changed("step") || steps.busy:
@@ -60,7 +62,7 @@ at a time and add --busy.`,
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the SQL without connecting")
 	cmd.Flags().IntVar(&steps.from, "from", 0, "print only the steps needed to upgrade from this `format`")
 	cmd.Flags().StringVar(&steps.only, "step", "", "print only this `step`: a number, or river")
-	cmd.Flags().BoolVar(&steps.busy, "busy", false, "also print SQL that gets the step's locks on a busy PostgreSQL database")
+	cmd.Flags().BoolVar(&steps.busy, "busy", false, "with --step, add SQL that gets the locks on a busy PostgreSQL database")
 	return cmd
 }
 
@@ -172,16 +174,14 @@ func (a *app) storeSQL(flags stepFlags) (string, error) {
 	return locks + schema.Script(steps), err
 }
 
-// lockSQL refuses several steps, because the first would keep Fire locked out while the next one waits.
+// lockSQL refuses several steps, because in one transaction the first would block Fire while the next one waits.
 func (a *app) lockSQL(steps []schema.Step) (string, error) {
 	switch {
-	case a.store != "" && !wire.IsPostgres(a.store):
-		return "", usagef("--busy is only for PostgreSQL: leave it out for this store")
-	case len(steps) > 1:
-		return "", usagef("on a busy database, each step needs its own transaction: use --busy with --step, "+
-			"and print steps %d to %d into separate files", steps[0].Format, steps[len(steps)-1].Format)
 	case len(steps) == 0:
 		return "", nil
+	case len(steps) > 1:
+		return "", usagef("--busy prints one step at a time, because each needs its own transaction. Start by adding --step %d",
+			steps[0].Format)
 	}
 	namespace, err := schema.InPostgres(a.namespace)
 	return namespace.Lock(steps[0].Format), err

@@ -41,7 +41,7 @@ func TestMigratePrintsSteps(t *testing.T) {
 		}
 		for args, want := range map[string]string{
 			"--print --from 9": "from 1 to 8", "--print --step 1": "from 2 to 8", "--step 3": "need --print", "--print --status": "exclude",
-			"--busy": "need --print", "--print --busy --from 5": "steps 6 to 8", "--print --busy --store mysql:": "only for PostgreSQL",
+			"--busy": "need --print", "--print --busy --from 5": "--step 6", "--print --busy --store mysql:": "only for PostgreSQL",
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}

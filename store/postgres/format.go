@@ -14,7 +14,6 @@ var (
 	flowFormat     = schema.PostgresFormatWith("flow")
 	incomingFormat = schema.PostgresFormatWith("incoming")
 	columnsFormat  = schema.PostgresFormatWith("delivery.cancelled_at")
-	nestedFormat   = schema.PostgresFormatWith("batch.parent_id")
 )
 
 // hasFlow reports whether the tables for order and limits exist.

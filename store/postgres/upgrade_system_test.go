@@ -194,14 +194,15 @@ func TestMigrateYieldsToADumpOfAnotherRole(t *testing.T) {
 	}
 	defer dump.Rollback(context.Background())
 	run(t, dump, "SELECT FROM waybill.event")
+	dumpPID := count(t, dump, "SELECT pg_backend_pid()")
 	options := Options{Timeout: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
 	b.until("the last try yields, and does not wait for the lock", func() bool {
 		_, err := Migrate(t.Context(), b.pool, options)
 		return err != nil && strings.Contains(err.Error(), "other transactions keep the tables locked")
 	})
-	b.until("the printed locks yield too, and give up after lock_timeout", func() bool {
-		_, err := b.pool.Exec(t.Context(), "SET LOCAL lock_timeout = '1500ms';\n"+schema.Postgres("waybill").Lock(columnsFormat))
-		return err != nil && strings.Contains(err.Error(), "other transactions keep the tables locked")
+	b.until("the printed locks yield too, and name the dump", func() bool {
+		_, err := b.pool.Exec(t.Context(), "SET LOCAL lock_timeout = '100ms';\n"+schema.Postgres("waybill").Lock(columnsFormat))
+		return err != nil && strings.Contains(err.Error(), fmt.Sprintf("tables locked: session %d ", dumpPID))
 	})
 	dump.Rollback(t.Context())
 	migrate(t, b.pool)

@@ -9,8 +9,8 @@ import (
 // LongTransaction is the age at which a migration no longer expects a transaction to end soon.
 const LongTransaction = 5 * time.Second
 
-// Steps 3, 6 and 8 wait at most 0.2 s for each lock, so they never pass transactions that overlap and take longer.
-// Step 8 also locks its tables in the opposite order to most acks. Their SQL cannot change, so this statement runs
+// Steps 3, 6 and 8 wait at most 0.2 s for each lock, so they never get their locks while longer transactions overlap.
+// Step 8 also locks its tables in the opposite order to most acks. The steps can't change, so this statement runs
 // before them in the same transaction and takes their locks, with longer waits and in several orders.
 //
 // A longer wait must not make PostgreSQL end the application's transaction for a deadlock. A session looks for one only
@@ -18,7 +18,8 @@ const LongTransaction = 5 * time.Second
 //
 //   - It asks for no further lock while a session that uses the tables is waiting. So any cycle forms after its own
 //     wait has begun.
-//   - It waits less than twice deadlock_timeout. It finds an earlier cycle itself, and leaves a later one in time.
+//   - It waits less than twice deadlock_timeout. If a cycle forms before its own check, it finds that cycle itself.
+//     Otherwise it times out before the other session checks.
 //
 // Fire waits behind the migration, so each wait stays below a second. The migration also yields at once to a long
 // transaction, such as a dump. A role may not see when the transactions of other roles began. Such a transaction counts
@@ -29,16 +30,19 @@ const lockSQL = `-- This takes the locks of the step that follows, which has to 
 DO $$
 DECLARE
     callers  text := current_setting('lock_timeout'); /**/
-    deadline timestamptz := %[5]s; /**/
+    deadline timestamptz := clock_timestamp() + COALESCE(NULLIF(callers::interval, '0'), '1 minute'); /**/
     deadlock integer := (SELECT setting FROM pg_settings WHERE name = 'deadlock_timeout'); /**/
+    long     interval := '%[4]s'; /**/
     orders   text[] := ARRAY[
         %[2]s]; /**/
     holders  text[] := '{%[3]s}'; /**/
+    earliest text[]; /**/
+    tries    integer := 0; /**/
     locks    text[]; /**/
     tables   regclass[]; /**/
 BEGIN
     LOOP
-        locks := string_to_array(orders[1], ','); /**/
+        locks := string_to_array(orders[1 + mod(tries, cardinality(orders))], ','); /**/
         tables := ARRAY(SELECT '"%[1]s".' || split_part(unnest(locks), ' ', 1)); /**/
         BEGIN
             -- This lock delays no reader or writer. Autovacuum yields to it after deadlock_timeout.
@@ -51,18 +55,14 @@ BEGIN
                             WHERE granted AND relation = ANY(tables) AND datname = current_database()
                               AND pid <> pg_backend_pid()
                               AND ((i > 1 AND pg_blocking_pids(pid) <> '{}')
-                                   OR COALESCE(xact_start < clock_timestamp() - interval '%[4]s',
-                                               virtualtransaction = ANY(holders)))) THEN
+                                   OR COALESCE(xact_start < clock_timestamp() - long, virtualtransaction = ANY(holders)))) THEN
                     RAISE lock_not_available USING MESSAGE = 'other transactions keep the tables locked'; /**/
                 END IF; /**/
                 EXECUTE 'LOCK TABLE "%[1]s".' || locks[i] || ' MODE'; /**/
             END LOOP; /**/
             EXIT; /**/
         EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
-            IF clock_timestamp() > deadline THEN RAISE; END IF; /**/
-            holders := ARRAY(SELECT DISTINCT virtualtransaction FROM pg_locks WHERE granted AND locktype = 'relation'); /**/
-            orders := orders[2:] || orders[1]; /**/
-            PERFORM pg_sleep(1); /**/
+            %[5]s
         END; /**/
     END LOOP; /**/
     PERFORM set_config('lock_timeout', callers, true); /**/
@@ -70,10 +70,28 @@ END $$;
 
 `
 
+// retryLockSQL follows a failed try. When it gives up, it only blames a transaction that is long or, if its age is
+// hidden, has been open since the first try. The advice is in the message, because Go's drivers don't print hints.
+const retryLockSQL = `tries := tries + 1; /**/
+            IF clock_timestamp() > deadline AND tries > cardinality(orders) THEN
+                PERFORM pg_stat_clear_snapshot(); /**/
+                RAISE lock_not_available USING MESSAGE = SQLERRM || ': ' || COALESCE(
+                    (SELECT format('session %s (user %s, application %L) has a long transaction. Wait for it to end, or '
+                                   'run SELECT pg_terminate_backend(%1$s), and try again', pid, usename, application_name)
+                       FROM pg_locks JOIN pg_stat_activity USING (pid)
+                      WHERE granted AND relation = ANY(tables) AND datname = current_database() AND pid <> pg_backend_pid()
+                        AND COALESCE(xact_start < clock_timestamp() - long, virtualtransaction = ANY(earliest))
+                      ORDER BY xact_start LIMIT 1),
+                    'stop firing events and starting batches for a moment, and try again'); /**/
+            END IF; /**/
+            holders := ARRAY(SELECT DISTINCT virtualtransaction FROM pg_locks WHERE granted AND locktype = 'relation'); /**/
+            earliest := COALESCE(earliest, holders); /**/
+            PERFORM pg_sleep(1); /**/`
+
 // Lock returns the SQL that takes the locks of a step on a busy database, or "" if the step needs none. Like the step
-// itself, it keeps trying for the caller's lock_timeout, or for a minute if there is none.
+// itself, it keeps trying for the caller's lock_timeout, or for a minute if there is none. It always tries every order.
 func (p Postgres) Lock(format int) string {
-	return p.lock(lockOrders(format), "", "clock_timestamp() + COALESCE(NULLIF(callers::interval, '0'), '1 minute')")
+	return p.lock(lockOrders(format), "", retryLockSQL)
 }
 
 // TryLock is a single try of Lock, for a caller that retries by itself and counts its tries from 0. The holders are the
@@ -83,10 +101,10 @@ func (p Postgres) TryLock(format, try int, holders string) string {
 	if len(orders) > 0 {
 		orders = [][]string{orders[try%len(orders)]}
 	}
-	return p.lock(orders, holders, "'-infinity'")
+	return p.lock(orders, holders, "RAISE;")
 }
 
-func (p Postgres) lock(orders [][]string, holders, deadline string) string {
+func (p Postgres) lock(orders [][]string, holders, onFailure string) string {
 	if len(orders) == 0 {
 		return ""
 	}
@@ -94,7 +112,7 @@ func (p Postgres) lock(orders [][]string, holders, deadline string) string {
 	for i, order := range orders {
 		literals[i] = "'" + strings.Join(order, ",") + "'"
 	}
-	return fmt.Sprintf(lockSQL, p, strings.Join(literals, ",\n        "), holders, LongTransaction, deadline)
+	return fmt.Sprintf(lockSQL, p, strings.Join(literals, ",\n        "), holders, LongTransaction, onFailure)
 }
 
 // lockOrders returns the orders in which to try taking the locks of a step. A try has to yield to any session
