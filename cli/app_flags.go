@@ -51,7 +51,7 @@ func (g *globalFlags) addGlobalFlags(cmd *cobra.Command) {
 		"(default: a burst of 10, then 5 to 50ms); on MySQL and SQLite, how often to poll for new " +
 		"deliveries (default 70ms and 50ms)"
 	flags.Func("notify-interval", notifyUsage, g.setNotifyInterval)
-	flags.IntVar(&g.maxConns, "max-conns", 0, "maximum `number` of MySQL connections for this process (default 8)")
+	flags.IntVar(&g.maxConns, "max-conns", 0, "maximum `number` of MySQL connections for this process (default 8, plus one per OnTx run)")
 	flags.StringVar(&g.logLevel, "log-level", "info", "debug, info, warn or error")
 	flags.StringVar(&g.logFormat, "log-format", "auto", "text, json or auto (text on a terminal, otherwise json)")
 	fromVariables(flags, "store", "WAYBILL_STORE", "DATABASE_URL")

@@ -99,6 +99,11 @@ type QueueState struct {
 	ForeignRelays []string `json:"foreign_relays,omitempty" dashboard:"show"`
 	// Hanging counts the runs of each receiver that the worker has given up on, and that still hold a slot.
 	Hanging map[string]int `json:"hanging,omitempty" dashboard:"show"`
+	// HangingDeliveries has the delivery's id for each of those runs, so an id can occur several times.
+	HangingDeliveries []int64 `json:"hanging_deliveries,omitempty"`
+	// ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's
+	// MaxConns.
+	ShortOfConnections []string `json:"short_of_connections,omitempty" dashboard:"show"`
 	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
 	Keyless map[string]int `json:"keyless,omitempty" dashboard:"show"`
 	// Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.

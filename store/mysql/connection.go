@@ -22,8 +22,11 @@ const (
 	forSteps connUse = iota
 	asReserve
 	forTransactions
+	forRuns // as forTransactions, but outside the limit
 	forSession
 )
+
+func (u connUse) hasProgramsSettings() bool { return u == forTransactions || u == forRuns }
 
 // connector opens connections within the limit, runs a statement on each, and explains why none can be made.
 type connector struct {
@@ -37,7 +40,7 @@ func (c connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.pools.timeout) // the pool also connects without a caller
 	defer cancel()
 	leave := func() {}
-	if c.use != asReserve {
+	if c.use != asReserve && c.use != forRuns {
 		if leave, err = c.pools.admit(ctx, c.use); err != nil {
 			return nil, err
 		}
@@ -143,7 +146,7 @@ var errTimeout = fmt.Errorf("the store's timeout: %w", context.DeadlineExceeded)
 
 // note returns err. It starts no reset for a connection that is already out of date, because newer ones are not affected.
 func (c *conn) note(ctx context.Context, err error) error {
-	isRejected := c.from.use == forTransactions && c.from.pools.config.RejectReadOnly && errors.Is(err, driver.ErrBadConn)
+	isRejected := c.from.use.hasProgramsSettings() && c.from.pools.config.RejectReadOnly && errors.Is(err, driver.ErrBadConn)
 	if isRejected || sqldb.KindOf(err) == sqldb.NoWrites || (errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errTimeout) {
 		c.from.pools.resets.CompareAndSwap(c.resetsBefore, c.resetsBefore+1)
 	}
@@ -170,7 +173,7 @@ func (c *conn) PrepareContext(ctx context.Context, text string) (driver.Stmt, er
 		return nil, err
 	}
 	prepared := &statement{inner.(driverStatement), c, text}
-	if c.from.use != forTransactions {
+	if !c.from.use.hasProgramsSettings() {
 		if c.kept != nil {
 			c.kept.driverStatement.Close()
 		}

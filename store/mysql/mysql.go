@@ -57,8 +57,9 @@ type Options struct {
 	// transaction, get six times as much. Defaults to 10s.
 	Timeout time.Duration
 
-	// MaxConns limits all connections of the store together, including those of OnTx receivers. The default of 8 lets 3 of
-	// these run at a time, and 17 lets 10. The minimum is 6.
+	// MaxConns limits all connections of the store together, including those of OnTx receivers: 8 lets 3 of these run at a
+	// time, and 17 lets 10. The minimum is 6. By default, the store opens up to 8 connections for its own work, and one
+	// more for each running OnTx receiver.
 	MaxConns int
 
 	// NotifyInterval is how often a process with relays polls for new deliveries, which takes one statement. By

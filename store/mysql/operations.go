@@ -115,7 +115,7 @@ func optionsOf(given []Options) (Options, error) {
 		return Options{}, err
 	}
 	options.Namespace, options.Timeout, options.Logger = common.Namespace, common.Timeout, common.Logger
-	if options.MaxConns = cmp.Or(options.MaxConns, defaultConns); options.MaxConns < fewestConns {
+	if cmp.Or(options.MaxConns, defaultConns) < fewestConns {
 		return Options{}, fmt.Errorf("a limit of %d connections is too low: allow at least %d", options.MaxConns, fewestConns)
 	}
 	_, err = schema.InMySQL(options.Namespace)

@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -25,9 +26,10 @@ type pools struct {
 	steps        *sql.DB // for the store's own statements; it can use whatever transactions doesn't have open
 	reserve      *sql.DB // one connection that stays open, so that Fire works even when the server is full
 	transactions *sql.DB // with the program's settings
+	runs         *sql.DB // for OnTx receivers; it is transactions if the program has set a limit
 	session      *sql.DB // one connection for HoldSession
 
-	open     chan struct{} // has an element for each open connection, except for the reserve
+	open     chan struct{} // has an element for each open connection, except for the reserve and unlimited runs
 	forSteps chan int      // holds the limit of steps, and serves as its lock
 	waiting  chan struct{} // has an element for each FireNow that may wait for a key
 	resets   atomic.Int64  // see conn
@@ -55,7 +57,8 @@ SET autocommit = 1, completion_type = 0, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE
     /*!80000 , max_execution_time = %[3]d000, information_schema_stats_expiry = 0 */
     /*M! , max_statement_time = %[3]d, in_predicate_conversion_threshold = 0 */`
 
-func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration, limit int) (*pools, error) {
+func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration, maxConns int) (*pools, error) {
+	limit := cmp.Or(maxConns, defaultConns)
 	own := config.Clone()
 	own.MultiStatements, own.ClientFoundRows, own.RejectReadOnly = true, true, false
 	ownConns, err := mysql.NewConnector(own)
@@ -91,6 +94,9 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	p.steps = open(connector{ownConns, p, forSteps, settings(max(long, 2*idleTime))}, limit-1)
 	p.reserve = open(connector{ownConns, p, asReserve, settings(maxSetting)}, 1)
 	p.transactions = open(connector{programsConns, p, forTransactions, ""}, limit-2-max(2, limit/4))
+	if p.runs = p.transactions; maxConns == 0 { // the workers' slots limit these
+		p.runs = open(connector{programsConns, p, forRuns, ""}, math.MaxInt)
+	}
 	p.session = open(connector{patientConns, p, forSession, settings(time.Hour)}, 1) // outlasts a cut of the network
 	p.waiting = make(chan struct{}, p.transactions.Stats().MaxOpenConnections/2)
 	return p, nil
@@ -100,13 +106,18 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 func seconds(length time.Duration) int64 { return int64(math.Ceil(min(length, maxSetting).Seconds())) }
 
 func (p *pools) close() {
-	for _, pool := range []*sql.DB{p.steps, p.reserve, p.transactions, p.session} {
+	for _, pool := range []*sql.DB{p.steps, p.reserve, p.transactions, p.runs, p.session} {
 		_ = pool.Close() // a broken connection is closed too
 	}
 }
 
 // RoomForRuns leaves one connection for FireNow and the relay's services.
-func (d *database) RoomForRuns() int { return d.pools.transactions.Stats().MaxOpenConnections - 1 }
+func (d *database) RoomForRuns() int {
+	if d.pools.runs != d.pools.transactions {
+		return 0
+	}
+	return d.pools.runs.Stats().MaxOpenConnections - 1
+}
 
 // admit waits until another connection fits into the limit. The other pools take their room from steps, and never the
 // other way round, so that two busy pools don't keep closing each other's connections.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 )
@@ -22,7 +24,7 @@ import (
 // The runs take most of their timeout, so one that had to wait for its connection would lose its only attempt.
 func TestOneLimitCoversAllConnections(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ option, limit, runs int }{{0, 8, 3}, {6, 6, 1}, {17, 17, 10}} {
+	for _, c := range []struct{ option, limit, runs int }{{0, 8 + 12, 12}, {8, 8, 3}, {6, 6, 1}, {17, 17, 10}} {
 		inShop(t, fmt.Sprint(c.option), func(s *shop) {
 			var mu sync.Mutex
 			var running, most int
@@ -73,6 +75,41 @@ func TestOneLimitCoversAllConnections(t *testing.T) {
 				[]int{s.count(`waybill_history WHERE outcome = 'succeeded'`), s.count(`waybill_history`), most},
 				[]int{2 * producers, 2 * producers, c.runs})
 			s.equal(fmt.Sprint("the peak of ", w.get().peak, " is within the limit"), w.get().peak <= c.limit, true)
+		})
+	}
+}
+
+func TestSlowTransactionsDontStopAnotherLane(t *testing.T) {
+	t.Parallel()
+	for limit, wantReports := range map[int]int64{0: 5, 8: 2} {
+		inShop(t, fmt.Sprint(limit), func(s *shop) {
+			type report struct{}
+			var reports, payments atomic.Int64
+			ctx, stop := context.WithCancel(s.ctx)
+			reg := waybill.NewRegistry()
+			waybill.Declare[order](reg, "order")
+			waybill.Declare[report](reg, "report")
+			waybill.OnTx(reg, "pay", func(context.Context, *sql.Tx, order) error { payments.Add(1); return nil })
+			waybill.OnTx(reg, "report", func(context.Context, *sql.Tx, report) error {
+				reports.Add(1)
+				<-ctx.Done()
+				return nil
+			}, waybill.Options{Lane: "reports"})
+			s.watchStore(&wire{}, reg, mysql.Options{MaxConns: limit})
+			var running sync.WaitGroup
+			defer running.Wait()
+			defer stop()
+			running.Go(func() {
+				_ = bridge.Run(ctx, s.store, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)})
+			})
+			s.fireNow(5, func(int) any { return report{} })
+			time.Sleep(time.Second)
+			s.fireNow(20, func(int) any { return order{} })
+			time.Sleep(20 * time.Second)
+			s.equal("reports and payments", []int64{reports.Load(), payments.Load()}, []int64{wantReports, 20})
+			measured, err := ops.Measure(s.ctx, s.store, nil, "reports")
+			s.must(err)
+			s.equal("the planner names the limit", measured.AtLimit && strings.Contains(measured.Limits, "MaxConns"), limit > 0)
 		})
 	}
 }

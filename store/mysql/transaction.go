@@ -79,6 +79,8 @@ func (d *database) HasOneWriter() bool { return false }
 
 func (d *database) PoolFullSince() time.Time { return time.Time{} }
 
+func (d *database) PoolActivity() port.PoolActivity { return port.PoolActivity{} }
+
 const begunSavepoint = "waybill_begun"
 
 // Transaction uses READ COMMITTED, except that a receiver gets the level of the program's DSN.
@@ -89,7 +91,11 @@ func (d *database) Transaction(ctx context.Context, kind string, f port.TxFunc) 
 	if d.bound != nil {
 		return d.nested(ctx, kind == "" && d.hasSnapshot(), f)
 	}
-	return d.inNewTx(ctx, kind != "", func(in *database) error {
+	pool := d.pools.transactions
+	if kind != "" {
+		pool = d.pools.runs
+	}
+	return d.inTxOf(ctx, pool, kind != "", func(in *database) error {
 		if err := in.control(ctx, "SAVEPOINT "+begunSavepoint); err != nil {
 			return fmt.Errorf("begin a transaction: %w", err)
 		}
@@ -121,10 +127,14 @@ func (d *database) prove(ctx context.Context) error {
 
 // inNewTx commits if f returns nil, even if ctx has ended since.
 func (d *database) inNewTx(ctx context.Context, programsLevel bool, f func(in *database) error) error {
+	return d.inTxOf(ctx, d.pools.transactions, programsLevel, f)
+}
+
+func (d *database) inTxOf(ctx context.Context, pool *sql.DB, programsLevel bool, f func(in *database) error) error {
 	// database/sql rolls a transaction back at the end of its context, so it gets one of its own.
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	conn, tx, err := d.beginTx(ctx, life, end, programsLevel)
+	conn, tx, err := d.beginTx(ctx, life, end, pool, programsLevel)
 	if err != nil {
 		return fmt.Errorf("begin a transaction: %w", err)
 	}
@@ -145,7 +155,7 @@ func (d *database) inNewTx(ctx context.Context, programsLevel bool, f func(in *d
 }
 
 // beginTx calls end if ctx or the timeout ends first.
-func (d *database) beginTx(ctx, life context.Context, end func(), programsLevel bool) (*sql.Conn, *sql.Tx, error) {
+func (d *database) beginTx(ctx, life context.Context, end func(), from *sql.DB, programsLevel bool) (*sql.Conn, *sql.Tx, error) {
 	ctx, cancel := d.withTimeout(ctx)
 	defer cancel()
 	if err := cmp.Or(ctx.Err(), d.awaitCheck(ctx)); err != nil {
@@ -155,8 +165,8 @@ func (d *database) beginTx(ctx, life context.Context, end func(), programsLevel 
 	if programsLevel {
 		options.Isolation = sql.LevelDefault
 	}
-	conn, err := d.pools.transactions.Conn(ctx)
-	if pool := d.pools.transactions.Stats(); errors.Is(err, context.DeadlineExceeded) && pool.InUse == pool.MaxOpenConnections {
+	conn, err := from.Conn(ctx)
+	if pool := from.Stats(); errors.Is(err, context.DeadlineExceeded) && pool.InUse == pool.MaxOpenConnections {
 		err = fmt.Errorf("all %d connections for transactions are in use: %w: raise MaxConns or --max-conns", pool.InUse, err)
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/spare"
 )
 
@@ -40,6 +41,11 @@ func (o *operations) needingPool(needed bool) *operations {
 }
 
 func (o *operations) PoolFullSince() time.Time { return spare.FullSince(o.pool) }
+
+func (o *operations) PoolActivity() (last port.PoolActivity) {
+	last.HandedOutAt, last.TimedOutAt = spare.Activity(o.pool)
+	return last
+}
 
 // RoomForRuns sets no limit, because a worker refuses to start with more slots than the pool can serve.
 func (o *operations) RoomForRuns() int { return 0 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -33,6 +34,8 @@ func (d *database) InTransaction() bool { return d.bound != nil }
 func (d *database) HasOneWriter() bool { return true }
 
 func (d *database) PoolFullSince() time.Time { return time.Time{} }
+
+func (d *database) PoolActivity() port.PoolActivity { return port.PoolActivity{} }
 
 func (d *database) RoomForRuns() int { return 0 }
 

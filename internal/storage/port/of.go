@@ -150,6 +150,10 @@ func (foreign) HasOneWriter() bool { return false }
 
 func (foreign) PoolFullSince() time.Time { return time.Time{} }
 
+func (foreign) PoolActivity() PoolActivity { return PoolActivity{} }
+
+func (foreign) Retake(context.Context, *waybill.Delivery) error { return nil }
+
 func (foreign) RoomForRuns() int { return 0 }
 
 func (foreign) Refusals() *ready.Refusals { return nil }

@@ -36,6 +36,8 @@ type Driver interface {
 	// PoolFullSince returns since when each call has waited for a full pool, by the clock of this process. It is zero if
 	// the last call did not wait. See package spare.
 	PoolFullSince() time.Time
+	// PoolActivity tells a busy pool from a stuck one. It is only known while the pool is full, and shortly afterwards.
+	PoolActivity() PoolActivity
 	// RoomForRuns returns how many runs of OnTx receivers the store has connections for. It is 0 if a worker need not
 	// limit them.
 	RoomForRuns() int
@@ -57,6 +59,11 @@ type Driver interface {
 	Poll(ctx context.Context, lanes []string) (map[string]store.Lane, Work, error)
 	// FindWork is Poll without lanes.
 	FindWork(ctx context.Context) (Work, error)
+
+	// Retake gives a run its row back under LateClaim, unless anyone has claimed or settled the row since the take. It
+	// undoes the attempt or the release that the worker has recorded for that run. Only call it in a transaction that
+	// then records a success, because it ignores order and limits.
+	Retake(ctx context.Context, run *waybill.Delivery) error
 
 	// AckStartsOthers reports whether deliveries can wait for an ack of the receiver, because it has keys or a
 	// limit. It uses the rules that the last acks have read, and is true before the first one.
@@ -88,6 +95,19 @@ type Driver interface {
 
 	// TaskRows returns the operations on recorded Asynq tasks. They work inside tx unless that is nil.
 	TaskRows(tx waybill.Tx) (taskrows.Store, error)
+}
+
+// PoolActivity is what a pool has done last, by the clock of this process.
+type PoolActivity struct {
+	HandedOutAt time.Time // a caller got a connection
+	TimedOutAt  time.Time // a caller gave up waiting for one
+}
+
+// LateClaim returns the claim that Driver.Retake gives to a run. The history may already have the run's first claim.
+func LateClaim(run *waybill.Delivery) waybill.Message {
+	claim := run.Claim()
+	claim.ClaimedAt = claim.ClaimedAt.Add(time.Microsecond)
+	return claim
 }
 
 // Session is a lock that ends with its process.

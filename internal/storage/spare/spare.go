@@ -52,6 +52,8 @@ type spare struct {
 	asking  chan struct{} // has room for the one call that asks this pool, and guards retryAt
 	retryAt time.Time
 
+	activity *activity // of the application's pool
+
 	waiting   int       // calls
 	neededAt  time.Time // when the last call stopped waiting
 	fullSince time.Time // zero if the last call did not wait
@@ -87,17 +89,21 @@ func acquire(ctx context.Context, k key) (conn *pgxpool.Conn, isSpare bool, err 
 	ctx, endRace := context.WithCancel(ctx)
 	defer endRace()
 	var spareConn *pgxpool.Conn
-	wasFull, spareDone := false, make(chan struct{})
+	wasFull, spareDone, poolFailed := false, make(chan struct{}), make(chan bool, 1)
 	trySpare := time.AfterFunc(wait, func() {
 		defer close(spareDone)
 		if wasFull = awaitFull(ctx, pool, wait); !wasFull {
 			return
 		}
 		if spareConn = acquireSpare(ctx, k); spareConn != nil {
-			endRace()
+			cancelWait(pool, func() bool {
+				endRace()
+				return <-poolFailed
+			})
 		}
 	})
 	conn, err = pool.Acquire(ctx)
+	poolFailed <- err != nil
 	if !trySpare.Stop() {
 		endRace()
 		<-spareDone
@@ -163,7 +169,7 @@ func join(k key) (*spare, error) {
 		if err != nil {
 			return nil, err
 		}
-		spares[k] = &spare{pool: single, asking: make(chan struct{}, 1)}
+		spares[k] = &spare{pool: single, asking: make(chan struct{}, 1), activity: newActivity(k.pool)}
 		go spares[k].closeAfterUse(k)
 	}
 	spares[k].waiting++
@@ -182,6 +188,7 @@ func (s *spare) leave() {
 func (s *spare) closeAfterUse(k key) {
 	for !s.removeIfUnused(k) {
 		time.Sleep(closeCheck)
+		Activity(k.pool) // keeps its times current
 	}
 	s.pool.Close()
 }
