@@ -106,8 +106,8 @@ type Options struct {
 	// Timeout is how long a run may take before its context is cancelled. It can be longer than Lease, because the
 	// worker keeps extending the lease. Defaults to Lease.
 	//
-	// If the receiver ignores its context, it gets a grace period that is as long as Timeout, but at least a minute. A
-	// result within that period counts as usual. After that, the worker records a failed attempt.
+	// If the receiver ignores its context, the worker waits for as long again, but for at least a minute and until the
+	// first Lease is over. A result within that time counts as usual. After that, the worker records a failed attempt.
 	Timeout time.Duration
 	// MaxAttempts is how many attempts a delivery gets, including the first, before it fails for good. Defaults to 20.
 	MaxAttempts int

@@ -107,6 +107,7 @@ func measureLane(
 	running.Counts = read.Where(now.Counts, func(count store.Count) bool { return slices.Contains(keys, count.Receiver) })
 	running.removeLimited(receivers)
 	running.findLimited(receivers)
+	running.findShortOfConnections(now, receivers)
 	running.Arrivals = now.SteadyArrivals(read.Where(receivers, running.plansFor))
 	running.Workers, running.Receivers = lane.Workers, len(receivers)
 	running.QuickRecovery = lane.Workers > 0
@@ -177,6 +178,15 @@ func (m *Measurement) removeLimited(receivers []*read.Receiver) {
 	}
 	m.Limits = strings.Join(lines, "\n")
 	m.AtLimit = len(lines) > 0 && !others
+}
+
+func (m *Measurement) findShortOfConnections(now *read.Backlog, receivers []*read.Receiver) {
+	for _, r := range receivers {
+		if r.Owed() > 0 && now.IsShortOfConnections(r.Key) {
+			line := r.Name + ": runs are waiting for connections, so more slots won't help until you raise MaxConns or --max-conns"
+			m.Limits, m.AtLimit = strings.TrimSpace(m.Limits+"\n"+line), true
+		}
+	}
 }
 
 func (m *Measurement) findLimited(receivers []*read.Receiver) {

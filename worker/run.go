@@ -34,8 +34,9 @@ type result struct {
 	release   bool          // the run was no attempt: the row is released
 	delay     time.Duration // of the release
 
-	stopExtending func()          // returns when the lease is no longer extended
-	rollBack      func()          // ends the run's transaction from another goroutine; nil if that isn't possible
+	stopExtending func() // returns when the lease is no longer extended
+	rollBack      func() // ends the run's transaction from another goroutine; nil if that isn't possible
+	rolledBack    bool
 	abandoned     <-chan struct{} // set if the worker has stopped waiting for the receiver; closed when that is recorded
 }
 
@@ -73,8 +74,7 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken, expires time.Time
 		r.skip(err)
 		return r
 	}
-	poolWasFull := w.poolIsFull()
-	if poolWasFull && w.deferOnlyAttempt(ctx, &r) {
+	if w.deferOnlyAttempt(ctx, &r) {
 		return r
 	}
 	if d.LostRuns >= store.AloneAfter {
@@ -112,7 +112,7 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken, expires time.Time
 		return r
 	}
 	r.took = time.Since(began)
-	if r.abandoned != nil {
+	if r.abandoned != nil && !w.recordLate(&r) {
 		r.failure = failureOf(ctx, errAbandoned)
 	}
 	var err error
@@ -125,9 +125,7 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken, expires time.Time
 		if errors.Is(cause, waybill.ErrLeaseLost) && r.receiver.Timeout > d.Lease {
 			r.failure.excuse() // the lease was not extended
 		}
-		if poolWasFull || w.poolIsFull() {
-			r.excuseTimeout()
-		}
+		w.excuseTimeout(&r, began)
 		endSpan(r.failure)
 	}
 	if w.config.Hooks.Ran != nil {

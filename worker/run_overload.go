@@ -4,30 +4,58 @@ import (
 	"context"
 	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/record"
 )
 
 // While the program holds all connections of a pool that it shares with the store, the spare connection still starts
-// runs. Those that need the pool time out through no fault of their own. The worker cannot see what a receiver was
-// waiting for, so it excuses every timeout.
+// runs. Those that need the pool time out through no fault of their own. The worker can't see which receivers use the
+// pool, and the others must keep the attempts that they have declared. So a pool that is merely busy changes nothing.
 
-// longestOverload limits the excuses in a row, because the receiver's own slow queries can be what fills the pool.
-const longestOverload = 15 * time.Minute
+const (
+	// longestOverload limits the excuses in a row, because the receiver's own slow queries can be what fills the pool.
+	longestOverload = 15 * time.Minute
+	// stuckAfter is how long a full pool may go without handing out a connection and still count as busy.
+	stuckAfter = 10 * time.Second
+)
 
-func (w *Worker) poolIsFull() bool { return !w.driver.PoolFullSince().IsZero() }
+// poolIsStuck watches a pool for up to a second if it has only just become full, because nothing is known about it yet.
+func (w *Worker) poolIsStuck(d *waybill.Delivery) bool {
+	for {
+		fullSince := w.driver.PoolFullSince()
+		if fullSince.IsZero() {
+			return false
+		}
+		if last := w.driver.PoolActivity().HandedOutAt; last.After(fullSince) {
+			return time.Since(last) >= stuckAfter
+		}
+		if time.Since(fullSince) >= min(time.Second, d.Lease/100) || !clock.Sleep(w.stopping, 20*time.Millisecond) {
+			return true
+		}
+	}
+}
 
-// excuseTimeout is called for a run that has failed while the pool was full.
-func (r *result) excuseTimeout() {
-	if f := r.failure; f.timedOut && !f.Deferred && r.delivery.MaxAttempts > 1 {
+// excuseTimeout excuses a run that has timed out, if a wait for the pool has timed out since the run began.
+func (w *Worker) excuseTimeout(r *result, began time.Time) {
+	f := r.failure
+	if !f.timedOut || f.Deferred || r.delivery.MaxAttempts == 1 {
+		return
+	}
+	if !w.driver.PoolFullSince().IsZero() {
+		// An Outbox doesn't wait for its handler after a timeout, so the pool may not have counted that wait yet.
+		time.Sleep(50 * time.Millisecond)
+	}
+	if w.driver.PoolActivity().TimedOutAt.After(began) {
 		f.Text = "the connection pool was full: " + f.Text
 		r.deferOverload(f)
 	}
 }
 
-// deferOnlyAttempt keeps a delivery from starting while the pool is full, if it may start only once. An OnTx receiver
+// deferOnlyAttempt keeps a delivery from starting while the pool is stuck, if it may start only once. An OnTx receiver
 // waits for its connection anyway, and an Outbox needs none.
 func (w *Worker) deferOnlyAttempt(ctx context.Context, r *result) bool {
-	if r.delivery.MaxAttempts > 1 || r.receiver.RunTx != nil || w.registry.Lanes()[r.receiver.Lane].External {
+	if r.delivery.MaxAttempts > 1 || r.receiver.RunTx != nil || w.registry.Lanes()[r.receiver.Lane].External || !w.poolIsStuck(r.delivery) {
 		return false
 	}
 	if r.skipIfLate(ctx) {

@@ -31,6 +31,13 @@ func timeOut(ctx context.Context, _ *pgxpool.Pool) error {
 
 // withFullPool fires an event, and calls test while the program holds the pool's only connection.
 func withFullPool(t *testing.T, run poolUser, attempts int, test func(b realBundle, starts *atomic.Int64, free func())) {
+	withPool(t, services.FillPool, run, attempts, test)
+}
+
+func withPool(
+	t *testing.T, occupy func(testing.TB, *pgxpool.Pool) func(), run poolUser, attempts int,
+	test func(b realBundle, starts *atomic.Int64, free func()),
+) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		config := services.PoolConfig(t, services.Migrated(t))
@@ -54,12 +61,9 @@ func withFullPool(t *testing.T, run poolUser, attempts int, test func(b realBund
 			return run(ctx, pool)
 		}, waybill.Options{Timeout: 2 * time.Second, MaxAttempts: attempts, Backoff: waybill.Backoff{Base: time.Second}}))
 		b.fire()
-		held, err := pool.Acquire(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer held.Release()
-		test(b, &starts, held.Release)
+		free := occupy(t, pool)
+		defer free()
+		test(b, &starts, free)
 	})
 }
 
@@ -114,7 +118,7 @@ func TestOnlyAttemptWaitsForTheFullPool(t *testing.T) {
 
 // The receiver's own slow queries can be what fills the pool.
 func TestPoolThatStaysFullUsesUpAttemptsInTheEnd(t *testing.T) {
-	withFullPool(t, timeOut, 2, func(b realBundle, starts *atomic.Int64, free func()) {
+	withFullPool(t, query, 2, func(b realBundle, starts *atomic.Int64, free func()) {
 		for range 60 {
 			b.relayFor(time.Second)
 			time.Sleep(time.Minute)
@@ -126,4 +130,30 @@ func TestPoolThatStaysFullUsesUpAttemptsInTheEnd(t *testing.T) {
 			b.Errorf("%d starts, want growing waits between them", starts.Load())
 		}
 	})
+}
+
+func TestBusyPoolOnlyAffectsReceiversThatWaitForIt(t *testing.T) {
+	t.Parallel()
+	crowd := func(t testing.TB, pool *pgxpool.Pool) func() { return services.CrowdPool(t, pool, 4*time.Second) }
+	for name, c := range map[string]struct {
+		occupy                func(testing.TB, *pgxpool.Pool) func()
+		run                   poolUser
+		maxAttempts, attempts int
+		status                waybill.Status
+	}{
+		"the only attempt starts":           {crowd, func(context.Context, *pgxpool.Pool) error { return nil }, 1, 1, waybill.Succeeded},
+		"another timeout counts":            {crowd, timeOut, 2, 2, waybill.Failed},
+		"also while the pool is stuck":      {services.FillPool, timeOut, 2, 2, waybill.Failed},
+		"a wait for the pool doesn't count": {crowd, query, 2, 0, waybill.Pending},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPool(t, c.occupy, c.run, c.maxAttempts, func(b realBundle, _ *atomic.Int64, free func()) {
+				b.relayFor(time.Duration(c.maxAttempts) * 4 * time.Second)
+				time.Sleep(3 * time.Second)
+				free()
+				b.stop()
+				b.want(c.status, c.attempts, "")
+			})
+		})
+	}
 }

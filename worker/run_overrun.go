@@ -9,20 +9,27 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/quiet"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Go cannot end a goroutine, so a receiver can continue after its context has ended. If its lease simply expired, a
 // second run would start beside it, and a slow success would count as a crash. So the worker keeps the lease and waits.
 // It cannot wait forever, because the delivery and its ordered key would never move again. In the end it abandons the
-// run: it records an outcome in the receiver's place, and ignores what the receiver returns later. An abandoned run
-// keeps its slot, which limits how many goroutines can pile up. A worker that stops abandons its runs too: see leave.
+// run, and records an outcome in the receiver's place. If the receiver then succeeds before a relay has claimed the row
+// again, that success still counts. An abandoned run keeps its slot, which limits how many goroutines can pile up. A
+// worker that stops abandons its runs too: see leave.
 
 const (
 	// lateAfter is when a receiver that ignores the end of its context is logged.
 	lateAfter = 1500 * time.Millisecond
 	// leastOverrun is how long the worker waits for a receiver with a shorter timeout, after its context has ended.
 	leastOverrun = time.Minute
+	// mostHanging is how many slots the abandoned runs of one delivery may hold in all workers. Then it fails for good.
+	mostHanging = 4
 )
 
 var errAbandoned = errors.New("the receiver did not return")
@@ -80,7 +87,7 @@ func (w *Worker) awaitReceiver(ctx context.Context, r *result, d waybill.Deliver
 		return err
 	case <-ctx.Done():
 	}
-	overrun := max(r.receiver.Timeout, leastOverrun)
+	overrun := max(r.receiver.Timeout, leastOverrun, (d.Lease - time.Since(began)).Round(time.Second))
 	late, over := time.After(lateAfter), time.After(overrun)
 	for r.abandoned == nil {
 		select {
@@ -90,23 +97,91 @@ func (w *Worker) awaitReceiver(ctx context.Context, r *result, d waybill.Deliver
 			w.logOf(r.delivery).Warn("receiver is still running after its context has ended, and keeps its slot",
 				"error", context.Cause(ctx))
 		case <-over:
+			r.endTransaction() // first, because its locks block the database in SQLite
 			err := fmt.Errorf("%w within %s after its context ended", errAbandoned, overrun)
+			if runs := w.hangingRuns(d) + 1; runs >= mostHanging {
+				err = waybill.Permanent(fmt.Errorf("%w, and %d of its runs are hanging", err, runs))
+			}
 			w.abandon(r, d, result{took: time.Since(began), failure: failureOf(ctx, err)})
 		case <-w.leaving:
+			if w.driver.HasOneWriter() {
+				r.endTransaction()
+			}
 			w.abandon(r, d, result{took: time.Since(began), release: true, delay: exitWait})
 		}
 	}
-	defer w.reports.Hanging(d.Receiver)() // no row shows the run any more
-	return <-ended
+	defer w.reports.Hanging(d.Receiver, d.ID)() // no row shows the run any more
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(exitWait): // after a stop, the next run can now need the transaction's locks
+		r.endTransaction()
+		return <-ended
+	}
+}
+
+func (r *result) endTransaction() {
+	if r.rollBack != nil && !r.rolledBack {
+		r.rollBack()
+		r.rolledBack = true
+	}
+}
+
+// hangingRuns counts the earlier runs of a delivery that still hold a slot. Each was abandoned at least a minute ago, so
+// the heartbeats have them.
+func (w *Worker) hangingRuns(d waybill.Delivery) (runs int) {
+	for _, p := range w.readPeers() {
+		if p.Queue == nil || p.SeenAt.Before(d.ClaimedAt.Add(leastOverrun-heartbeat.Alive)) {
+			continue
+		}
+		for _, id := range p.Queue.HangingDeliveries {
+			if id == d.ID {
+				runs++
+			}
+		}
+	}
+	return runs
 }
 
 // abandon records an outcome for a run whose receiver has not returned.
 func (w *Worker) abandon(r *result, d waybill.Delivery, outcome result) {
-	if r.rollBack != nil {
-		r.rollBack() // frees its locks, which in SQLite block the outcome
-	}
 	r.stopExtending()
 	outcome.receiver, outcome.delivery, outcome.lease = r.receiver, &d, r.lease
 	outcome.expires = r.expires
 	r.abandoned = w.ack(outcome)
+}
+
+// recordLate records the success of an abandoned run, and reports whether its row has accepted that.
+func (w *Worker) recordLate(r *result) bool {
+	if r.failure == nil && r.receiver.RunTx == nil {
+		<-r.abandoned
+		tries := 0
+		record.Repeat(w.writes, func() bool {
+			err := port.Of(w.store).RelayTransaction(w.writes, func(ctx context.Context, _ any, in store.Store) error {
+				return ackLate(ctx, in, r)
+			})
+			r.committed = err == nil
+			tries++
+			return err == nil || errors.Is(err, waybill.ErrLeaseLost) || tries == record.Tries
+		})
+	}
+	if r.committed {
+		w.logOf(r.delivery).Info("the receiver has succeeded after all, so the delivery doesn't run again")
+		w.acked(*r, success(r.delivery))
+	}
+	return r.committed
+}
+
+// ackLate records the success of an abandoned run in a transaction.
+func ackLate(ctx context.Context, in store.Store, r *result) error {
+	if err := port.Of(in).Retake(ctx, r.delivery); err != nil {
+		return err
+	}
+	ack := success(r.delivery)
+	ack.Message = port.LateClaim(r.delivery)
+	results, err := in.Ack(ctx, []store.Ack{ack})
+	if err == nil && results[0] != store.Recorded {
+		return waybill.ErrLeaseLost
+	}
+	return err
 }

@@ -2,12 +2,14 @@ package worker_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/stores"
@@ -24,12 +26,17 @@ type realBundle struct {
 // setupReal starts the worker. The receiver has the key "a", and receives the event "parcel.sent".
 func setupReal(t *testing.T, open func(*waybill.Registry) store.Store, declared waybill.Receiver) realBundle {
 	t.Helper()
+	return setupWithSlots(t, open, declared, 3)
+}
+
+func setupWithSlots(t *testing.T, open func(*waybill.Registry) store.Store, declared waybill.Receiver, slots int) realBundle {
+	t.Helper()
 	reg := waybill.NewRegistry()
 	declared.Key, declared.Event = "a", "parcel.sent"
 	reg.Add(declared)
 	st := open(reg)
 	logger, log := logtest.New()
-	b := &testBundle{T: t, log: log, config: worker.Config{Store: st, Slots: 3, Logger: logger, Drain: time.Second}}
+	b := &testBundle{T: t, log: log, config: worker.Config{Store: st, Slots: slots, Logger: logger, Drain: time.Second}}
 	b.start()
 	return realBundle{b, st}
 }
@@ -124,18 +131,19 @@ func stuck(inTx bool, hold <-chan struct{}, options waybill.Options) waybill.Rec
 func TestRunThatNeverReturnsIsAFailedAttempt(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		inTx            bool
-		timeout, failed time.Duration
+		inTx                   bool
+		timeout, lease, failed time.Duration
 	}{
-		"at least a minute":    {false, 2 * time.Second, 62 * time.Second},
-		"twice a long timeout": {false, 70 * time.Second, 140 * time.Second},
-		"in a transaction":     {true, 2 * time.Second, 62 * time.Second},
+		"at least a minute":         {false, 2 * time.Second, 30 * time.Second, 62 * time.Second},
+		"twice a long timeout":      {false, 70 * time.Second, 30 * time.Second, 140 * time.Second},
+		"not before the lease ends": {false, 2 * time.Second, 0, 5 * time.Minute},
+		"in a transaction":          {true, 2 * time.Second, 30 * time.Second, 62 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			stores.Each(t, func(t *testing.T, db *stores.Database) {
 				hold := make(chan struct{})
-				b := setupReal(t, openOn(db), stuck(c.inTx, hold, waybill.Options{Timeout: c.timeout, MaxAttempts: 1}))
+				b := setupReal(t, openOn(db), stuck(c.inTx, hold, waybill.Options{Timeout: c.timeout, Lease: c.lease, MaxAttempts: 1}))
 				b.fire()
 				b.relayFor(time.Second)
 				time.Sleep(c.failed - 2*time.Second)
@@ -170,7 +178,7 @@ func TestAbandonedTransactionFreesItsLocks(t *testing.T) {
 					defer func() { <-hold }()
 					return anyTx{tx: tx}.exec(ctx, "LOCK stock")
 				}
-				options := waybill.Options{Timeout: time.Second, MaxAttempts: 1}
+				options := waybill.Options{Timeout: time.Second, Lease: time.Minute, MaxAttempts: 1}
 				b := setupReal(t, openOn(db), waybill.Receiver{Options: options, TxType: txType, RunTx: run})
 				b.fire()
 				b.relayFor(time.Second)
@@ -238,10 +246,84 @@ func TestStopReleasesARunThatDoesNotReturn(t *testing.T) {
 				if processes, err := b.st.Processes(t.Context()); err != nil || len(processes) != 0 {
 					t.Errorf("processes %+v, %v, want none that looks killed", processes, err)
 				}
+				time.Sleep(3 * time.Second)
 				close(hold)
 				time.Sleep(time.Second)
-				b.want(waybill.Pending, 0, "")
+				if inTx && port.Of(b.st).HasOneWriter() { // the release needed the transaction's lock
+					b.want(waybill.Pending, 0, "")
+				} else {
+					b.want(waybill.Succeeded, 1, "")
+				}
 			})
 		})
 	}
+}
+
+func TestSuccessOfAnAbandonedRun(t *testing.T) {
+	t.Parallel()
+	ordered := &waybill.Flow{Ordered: true, Key: func(*waybill.Registry, *waybill.Event) (string, error) { return "k", nil }}
+	for name, c := range map[string]struct {
+		flow      *waybill.Flow
+		claimed   bool
+		status    waybill.Status
+		lastError string
+	}{
+		"counts before the retry":    {nil, false, waybill.Succeeded, ""},
+		"frees an ordered key":       {ordered, false, waybill.Succeeded, ""},
+		"leaves a later claim alone": {nil, true, waybill.Queued, "did not return"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			stores.Each(t, func(t *testing.T, db *stores.Database) {
+				hold := make(chan struct{})
+				options := waybill.Options{Timeout: time.Second, Lease: time.Minute, Flow: c.flow}
+				if !c.claimed {
+					options.Backoff.Base = time.Hour
+				}
+				b := setupReal(t, openOn(db), stuck(false, hold, options))
+				b.fire()
+				b.relayFor(5 * time.Second)
+				time.Sleep(70 * time.Second)
+				b.want(waybill.Pending, 1, "did not return")
+				claim := func() int {
+					rows, err := b.st.Claim(t.Context(), store.ClaimRequest{Relay: "r", Receivers: []string{"a"}, Limit: 9, Slots: 3, Lease: time.Hour})
+					if err != nil {
+						t.Error(err)
+					}
+					return len(rows)
+				}
+				claim()
+				close(hold)
+				b.stop()
+				b.want(c.status, 1, c.lastError)
+				b.fire()
+				if n := claim(); n != 1 {
+					t.Errorf("a relay claimed %d deliveries, want the next one", n)
+				}
+			})
+		})
+	}
+}
+
+func TestHangingDeliveryTakesFourSlotsInAll(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		hold := make(chan struct{})
+		hangs := stuck(false, hold, waybill.Options{Timeout: time.Second, Lease: time.Minute})
+		workers := []realBundle{setupWithSlots(t, openOn(db), hangs, 10), setupWithSlots(t, openOn(db), hangs, 10)}
+		b := workers[0]
+		b.fire()
+		for i := range 5 {
+			workers[i%2].relayFor(time.Second)
+			time.Sleep(90 * time.Second)
+		}
+		id := b.want(waybill.Failed, 4, "4 of its runs are hanging").ID
+		processes, err := b.st.Processes(t.Context())
+		if err != nil || len(processes) != 2 || !slices.Equal(processes[0].Queue.HangingDeliveries, []int64{id, id}) {
+			t.Errorf("processes %+v, %v, want two that each report the delivery twice", processes, err)
+		}
+		close(hold)
+		workers[0].stop()
+		workers[1].stop()
+	}, stores.Options{Shared: true})
 }

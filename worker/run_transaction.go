@@ -7,8 +7,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"slices"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
@@ -16,38 +14,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
-
-// limitTransactions is for a store that has fewer connections for OnTx receivers than the worker has slots.
-func (w *Worker) limitTransactions() {
-	room := w.driver.RoomForRuns()
-	hasTx := func(lane string) bool {
-		return slices.ContainsFunc(w.registry.Receivers(lane), func(r *waybill.Receiver) bool { return r.RunTx != nil })
-	}
-	if room == 0 || !slices.ContainsFunc(w.config.Lanes, hasTx) {
-		return
-	}
-	w.inTx = make(chan struct{}, room)
-	if room < w.config.Slots {
-		w.log.Info("OnTx receivers can use only some of the slots: raise the store's MaxConns to run more at a time",
-			"runs", room, "slots", w.config.Slots)
-	}
-}
-
-// awaitConnection waits until the store has a connection for a run. It gives up after a hundredth of the lease,
-// because that is already running, and a longer wait would use up the receiver's time and so its attempts.
-func (w *Worker) awaitConnection(d *waybill.Delivery) (leave func(), ok bool) {
-	if w.inTx == nil || w.registry.Receiver(d.Receiver).RunTx == nil {
-		return func() {}, true
-	}
-	select {
-	case w.inTx <- struct{}{}:
-		return func() { <-w.inTx }, true
-	case <-time.After(min(slotWait, d.Lease/100)):
-		w.logUnable(w.logOf(d), "all connections for OnTx receivers are in use, row released: raise MaxConns or --max-conns", d.Receiver, 0)
-	case <-w.stopping.Done():
-	}
-	return nil, false
-}
 
 // callInTransaction runs the receiver in the transaction that records its success.
 func (w *Worker) callInTransaction(ctx context.Context, r *result) {
@@ -68,7 +34,10 @@ func (w *Worker) callInTransaction(ctx context.Context, r *result) {
 			return r.receiver.RunTx(ctx, tx, d)
 		})
 		if r.abandoned != nil {
-			return errAbandoned
+			if r.failure != nil || r.rolledBack {
+				return errAbandoned
+			}
+			return ackLate(context.WithoutCancel(ctx), in, r)
 		}
 		if r.err != nil {
 			return r.err

@@ -51,7 +51,6 @@ func (l *lifetime) begin(ctx context.Context) error {
 	l.stopping = ctx
 	l.runs, l.cancelRuns = context.WithCancelCause(context.WithoutCancel(ctx))
 	l.writes, l.cancelWrite = context.WithCancel(context.WithoutCancel(ctx))
-	close(l.started)
 	return nil
 }
 

@@ -226,7 +226,7 @@ func TestReceiverThatIgnoresItsContextIsLeftBehind(t *testing.T) {
 		close(hold)
 		synctest.Wait()
 		time.Sleep(time.Second)
-		b.wantSucceeded(0) // another worker may have the rows by now
+		b.wantSucceeded(0) // this store can't give a released row back to its run
 	})
 }
 

@@ -15,7 +15,7 @@ var poolFullKind = definition{
 	Kind: PoolFull,
 	Meaning: "For 30 seconds, every call in a process has had to wait for a connection from its PostgreSQL pool. On " +
 		"MySQL, the server has reached `max_connections`, or has been refusing a process's new connections for 15" +
-		" seconds.",
+		" seconds, or `MaxConns` has been holding up `OnTx` receivers for 2 minutes.",
 	Reporters: []reporter{fullPools, fullServer},
 	Remedy: always("Nothing is lost. Raise pool_max_conns, or find out what is holding the connections. "+
 		"Then check that the problem clears:",
@@ -66,4 +66,25 @@ func fullServer(s *read.State) []Finding {
 		return nil
 	}
 	return []Finding{found}
+}
+
+// shortOfConnections finds the OnTx receivers that fall behind because of the MySQL store's own limit.
+func shortOfConnections(s *read.State, open []*read.Receiver) []Finding {
+	waiting := read.Where(open, func(r *read.Receiver) bool {
+		return s.IsShortOfConnections(r.Key) && s.Owes(r, read.GraceTime) && !willBeDone(r) && !r.IsLimited() &&
+			(r.Retrying == 0 || s.WaitsFor(r, read.GraceTime))
+	})
+	if len(waiting) == 0 {
+		return nil
+	}
+	keys := read.KeysOf(waiting)
+	since, deliveries, _ := waitSinceDue(s, waiting...)
+	return []Finding{{
+		Kind: PoolFull, Receivers: keys, Explains: keys, Since: since, Deliveries: max(1, deliveries),
+		What: fmt.Sprintf("runs of %s are waiting for connections, because the store has reached its MaxConns", phrase.Receivers(keys)),
+		Remedy: Remedy{
+			Advice:  "More slots won't help. Raise or remove MaxConns or --max-conns. Then check that the problem clears:",
+			Command: command.WatchStatus,
+		},
+	}}
 }

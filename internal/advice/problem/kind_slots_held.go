@@ -72,13 +72,29 @@ func hanging(s *read.State, open []*read.Receiver) (found []Finding) {
 		since, deliveries, wait := wait(s, heldUp...)
 		found = append(found, Finding{
 			Kind: SlotsHeld, Receivers: keys, Explains: read.KeysOf(heldUp), Since: since, Deliveries: deliveries,
-			What: fmt.Sprintf("runs of %s are hanging in %d of the %d slots of worker %s: %s",
-				phrase.Receivers(keys), total, worker.Slots, phrase.ProcessName(worker.ID), wait),
+			What: fmt.Sprintf("runs of %s are hanging in %d of the %d slots of worker %s%s: %s",
+				phrase.Receivers(keys), total, worker.Slots, phrase.ProcessName(worker.ID),
+				listHanging(s.Reports[worker.ID].HangingDeliveries), wait),
 			Details: []string{"The receiver didn't return when its context was cancelled, so these runs count as failed attempts."},
 			Remedy:  Remedy{Advice: "Restart that worker to free the slots. To list the processes:", Command: command.Processes},
 		})
 	}
 	return found
+}
+
+// listHanging is empty for the worker of an earlier release, which doesn't report the ids.
+func listHanging(ids []int64) string {
+	var shown []string
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		shown = append(shown, fmt.Sprint(id))
+	}
+	switch len(shown) {
+	case 0:
+		return ""
+	case 1:
+		return " (delivery " + shown[0] + ")"
+	}
+	return " (deliveries " + phrase.List(shown) + ")"
 }
 
 // slowKey is a key with long runs.

@@ -51,6 +51,6 @@ var kinds = []*definition{
 // one cause must not look like several. So their order goes from the specific to the general.
 var explainers = []func(s *read.State, open []*read.Receiver) []Finding{
 	noStandby, writesRefused, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, hanging,
-	slotsHeld, silentEndpoints, failing, throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals, limited,
-	quiet, overdue,
+	shortOfConnections, slotsHeld, silentEndpoints, failing, throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals,
+	limited, quiet, overdue,
 }

@@ -92,6 +92,16 @@ func (o *Overview) Hanging(receiver string) (runs int) {
 	return runs
 }
 
+// IsShortOfConnections reports whether runs of a receiver have recently had to wait because of a store's MaxConns.
+func (o *Overview) IsShortOfConnections(receiver string) bool {
+	for _, report := range o.Reports {
+		if slices.Contains(report.ShortOfConnections, receiver) {
+			return true
+		}
+	}
+	return false
+}
+
 // HoldsSlot reports whether a worker still runs the row, as far as its last heartbeat shows.
 func (o *Overview) HoldsSlot(row store.Delivery) bool {
 	leased := row.Status == waybill.Running && row.LeaseEndsAt.After(o.At)

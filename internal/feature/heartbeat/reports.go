@@ -17,11 +17,12 @@ type Reports struct {
 	foreign       recent // lanes with messages of other programs
 	undeclared    recent // receivers
 	foreignRelays recent // of other stores
+	short         recent // receivers that have waited for a connection
 	fallback      string
 	down          map[string]string // reasons by lane
-	hanging       map[string]int    // see store.QueueState
-	keyless       map[string]int    // see store.QueueState
-	keyed         sync.Map          // has the receivers that have had a key
+	hanging       []hangingRun
+	keyless       map[string]int // see store.QueueState
+	keyed         sync.Map       // has the receivers that have had a key
 }
 
 // recent has names, each until a time.
@@ -60,21 +61,30 @@ func (r *Reports) ForeignRelay(id string) bool {
 	return r.foreignRelays.add(id, 0)
 }
 
-// Hanging records a run that has outlasted its lease, until done is called.
-func (r *Reports) Hanging(receiver string) (done func()) {
-	add := func(n int) {
+// ShortOfConnections records that a run of the receiver has to wait for one of the store's limited connections.
+func (r *Reports) ShortOfConnections(receiver string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.short.add(receiver, 0)
+}
+
+type hangingRun struct {
+	receiver string
+	delivery int64
+}
+
+// Hanging records a run that the worker has given up on, until done is called.
+func (r *Reports) Hanging(receiver string, delivery int64) (done func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	run := hangingRun{receiver, delivery}
+	r.hanging = append(r.hanging, run)
+	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.hanging == nil {
-			r.hanging = map[string]int{}
-		}
-		r.hanging[receiver] += n
-		if r.hanging[receiver] == 0 {
-			delete(r.hanging, receiver)
-		}
+		i := slices.Index(r.hanging, run)
+		r.hanging = slices.Delete(r.hanging, i, i+1)
 	}
-	add(1)
-	return func() { add(-1) }
 }
 
 // Watch returns the context for the Consume of a lane.
@@ -142,12 +152,19 @@ func (r *Reports) State() *store.QueueState {
 	defer r.mu.Unlock()
 	state := store.QueueState{
 		Foreign: r.foreign.names(), Undeclared: r.undeclared.names(), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
-		Hanging: maps.Clone(r.hanging), ForeignRelays: r.foreignRelays.names(),
+		ShortOfConnections: r.short.names(), ForeignRelays: r.foreignRelays.names(),
+	}
+	if len(r.hanging) > 0 {
+		state.Hanging = map[string]int{}
+	}
+	for _, run := range r.hanging {
+		state.Hanging[run.receiver]++
+		state.HangingDeliveries = append(state.HangingDeliveries, run.delivery)
 	}
 	for _, reason := range r.down {
 		state.Down = reason
 	}
-	names := len(state.Foreign) + len(state.Undeclared) + len(state.ForeignRelays)
+	names := len(state.Foreign) + len(state.Undeclared) + len(state.ForeignRelays) + len(state.ShortOfConnections)
 	if names+len(state.Keyless)+len(state.Hanging) == 0 && state.Fallback == "" && state.Down == "" {
 		return nil
 	}

@@ -116,6 +116,13 @@ var _ = register([]Incident{{
 	begin: func(s *Shop) { s.relay.Queue.FullPool = 4 }, repair: redeploy,
 	Advice: []Advice{{Command: "status --watch", Shows: "host:1 (pool_max_conns=4)"}},
 }, {
+	Kind: problem.PoolFull, Cause: "a low MaxConns", setups: ordinary,
+	begin: fireAgo(3*time.Minute, func(s *Shop) {
+		s.worker.Queue = &store.QueueState{ShortOfConnections: []string{s.Receiver}}
+	}),
+	repair: redeploy,
+	Advice: []Advice{{Command: "status --watch", Shows: "MaxConns"}},
+}, {
 	Kind: problem.Polling, Cause: "no connection", setups: nameless,
 	begin: func(s *Shop) { s.relay.Queue.Polling = "too many connections" }, repair: redeploy,
 	Advice: []Advice{{Command: "processes", Shows: "host:1"}},

@@ -28,6 +28,7 @@ func TestRunsThatHangAfterTheirWorkerGaveUp(t *testing.T) {
 			s.Errorf("%d slots are busy, want 3", slots.Busy)
 		}
 		s.wantProblem("slots_held", "hanging in 3 of the 3 slots of worker ", "bridge processes")
+		s.wantProblem("slots_held", "(deliveries ", "bridge processes")
 		open()
 		time.Sleep(11 * time.Second)
 		s.wantHealthy()

@@ -1,0 +1,112 @@
+package worker
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/perstore"
+)
+
+// connections divides a store's limited connections for OnTx receivers between the lanes of all its workers. As with
+// slots, a lane that has a run leaves one free for the idle lanes, because any run can take long.
+type connections struct {
+	mu      sync.Mutex
+	free    int
+	held    map[string]int // for each lane with an OnTx receiver
+	waiting []*connectionRequest
+}
+
+type connectionRequest struct {
+	lane    string
+	granted chan struct{}
+}
+
+var connectionsOf perstore.Values[*connections]
+
+// shareConnections sets w.connections if the store has a limit.
+func (w *Worker) shareConnections() (leave func()) {
+	room := w.driver.RoomForRuns()
+	lanes := slices.DeleteFunc(slices.Clone(w.config.Lanes), func(lane string) bool {
+		return !slices.ContainsFunc(w.registry.Receivers(lane), func(r *waybill.Receiver) bool { return r.RunTx != nil })
+	})
+	if room == 0 || len(lanes) == 0 {
+		return func() {}
+	}
+	c, leaveStore := connectionsOf.Join(w.store, func() *connections { return &connections{free: room, held: map[string]int{}} })
+	w.connections = c
+	c.change(func() {
+		for _, lane := range lanes {
+			c.held[lane] += 0
+		}
+	})
+	switch {
+	case room == 1 && len(lanes) > 1:
+		w.log.Warn("the OnTx receivers of all lanes share one connection: raise the store's MaxConns to keep the lanes apart")
+	case room < w.config.Slots:
+		w.log.Info("OnTx receivers can use only some of the slots: raise the store's MaxConns to run more at a time",
+			"runs", room, "slots", w.config.Slots)
+	}
+	return func() { leaveStore() }
+}
+
+// change calls f with the lock, and then grants the requests that fit, oldest first.
+func (c *connections) change(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+	c.waiting = slices.DeleteFunc(c.waiting, func(request *connectionRequest) bool {
+		if !c.fits(request.lane) {
+			return false
+		}
+		c.free--
+		c.held[request.lane]++
+		close(request.granted)
+		return true
+	})
+}
+
+func (c *connections) fits(lane string) bool {
+	for _, held := range c.held {
+		if held == 0 && c.held[lane] > 0 {
+			return c.free > 1
+		}
+	}
+	return c.free > 0
+}
+
+// leave frees the connection of a request, or ends its wait.
+func (c *connections) leave(request *connectionRequest) {
+	c.change(func() {
+		if i := slices.Index(c.waiting, request); i >= 0 {
+			c.waiting = slices.Delete(c.waiting, i, i+1)
+			return
+		}
+		c.free++
+		c.held[request.lane]--
+	})
+}
+
+// awaitConnection waits until the store has a connection for a run. It gives up after a hundredth of the lease,
+// because that is already running, and a longer wait would use up the receiver's time and so its attempts.
+func (w *Worker) awaitConnection(d *waybill.Delivery) (leave func(), ok bool) {
+	c, receiver := w.connections, w.registry.Receiver(d.Receiver)
+	if c == nil || receiver.RunTx == nil {
+		return func() {}, true
+	}
+	request := &connectionRequest{receiver.Lane, make(chan struct{})}
+	c.change(func() { c.waiting = append(c.waiting, request) })
+	if !isClosed(request.granted) {
+		w.reports.ShortOfConnections(d.Receiver)
+	}
+	select {
+	case <-request.granted:
+		return func() { c.leave(request) }, true
+	case <-time.After(min(slotWait, d.Lease/100)):
+		w.logUnable(w.logOf(d), "all connections for OnTx receivers are in use, row released: raise MaxConns or --max-conns", d.Receiver, 0)
+	case <-w.stopping.Done():
+	}
+	c.leave(request)
+	return nil, false
+}
