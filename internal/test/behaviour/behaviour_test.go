@@ -12,9 +12,16 @@ import (
 )
 
 var (
-	oldCommits = flag.String("old", strings.Join(releases, ","), "the commits to compare with, separated by commas")
+	oldCommits = flag.String("old", comparedReleases(), "the commits to compare with, separated by commas")
 	newCommit  = flag.String("new", release.Checkout, "the commit to compare with them")
 )
+
+func comparedReleases() string {
+	if soak.Full {
+		return strings.Join(releases, ",")
+	}
+	return releases[0]
+}
 
 func TestBehaviour(t *testing.T) {
 	builds := buildAll(t, append([]string{*newCommit}, strings.Split(*oldCommits, ",")...)...)

@@ -13,6 +13,7 @@ type Config struct {
 	Namespace string
 	Redis     string        // if this URL is set, jobs are tasks of the Asynq Outbox
 	Drain     time.Duration // how long runs may continue after a stop
+	MaxConns  int           // of the MySQL store, in the releases that have this option
 	Receivers map[string]Options
 }
 

@@ -77,7 +77,7 @@ func play(t *testing.T, c scenario, config Config, path string) facts {
 	if config.Store == "sqlite" {
 		config.Address = filepath.Join(config.Address, config.Namespace+".db")
 	}
-	config.Drain = c.drain
+	config.Drain, config.MaxConns = c.drain, c.maxConns
 	config.Receivers = map[string]Options{troubled: c.troubled, healthy: c.healthy}
 	s := &side{
 		program: startProgram(t, path, config), path: path, config: config, options: c.troubled,

@@ -14,6 +14,7 @@ type scenario struct {
 	name              string // trouble/options
 	troubled, healthy Options
 	drain             time.Duration
+	maxConns          int
 	play              func(*side)
 	soakOnly          bool
 }
@@ -33,6 +34,16 @@ var specialCases = []struct {
 	}},
 	{"", "postgres sqlite mysql", scenario{
 		name: "late-success/short-timeout", play: lateSuccess, troubled: Options{Timeout: 2 * time.Second},
+	}},
+	{"sqlite", "postgres mysql", scenario{
+		name: "success-after-lease/short-lease", play: successAfterLease, troubled: Options{Lease: 2 * pause},
+	}},
+	{"mysql", "", scenario{
+		name: "backlog/max-conns", play: backlog, troubled: Options{OnTx: true}, healthy: Options{OnTx: true}, maxConns: 8,
+	}},
+	{"mysql", "postgres sqlite", scenario{name: "hang-after-stop/defaults", play: hangAfterStop, drain: time.Second}},
+	{"postgres", "mysql", scenario{
+		name: "success-after-stop/on-tx", play: successAfterStop, troubled: Options{OnTx: true}, drain: time.Second,
 	}},
 	{"mysql", "postgres", scenario{
 		name: "backlog/on-tx", play: backlog, troubled: Options{OnTx: true}, healthy: Options{OnTx: true},
@@ -97,6 +108,25 @@ func lateSuccess(s *side) {
 	s.awaitFinished(job)
 }
 
+// successAfterLease has a run that succeeds soon after its first lease would have ended.
+func successAfterLease(s *side) {
+	job := s.fire(Job{Name: "slow", Does: Ignore})
+	s.awaitReports(1, ContextEnded)
+	s.allow(patience, s.finished(job))
+	s.do(Open)
+	s.awaitFinished(job)
+}
+
+// hangAfterStop has a run that is still going when the program exits.
+func hangAfterStop(s *side) {
+	job := s.fire(Job{Name: "hanging", Does: Ignore})
+	s.awaitReports(1, Blocked)
+	s.do(Stop)
+	s.awaitReports(1, Stopped)
+	s.restart(Open)
+	s.allow(patience+pause, s.finished(job))
+}
+
 // backlog has more long jobs than the worker has slots.
 func backlog(s *side) {
 	jobs := s.fire(times(12, Job{Name: "report", Does: Wait})...)
@@ -124,7 +154,7 @@ func successAfterStop(s *side) {
 	s.awaitReports(1, Blocked)
 	s.do(Stop)
 	s.awaitReports(1, Stopped)
-	s.watch(pause) // the success must not race with what the stop has begun
+	s.watch(glance) // the success must not race with what the stop has begun
 	s.do(Open)
 	s.allow(patience, s.finished(job))
 	s.restart(Open, EndLeases)

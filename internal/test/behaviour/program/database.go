@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"reflect"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -39,6 +40,9 @@ func openDatabase(ctx context.Context, config behaviour.Config, reg *waybill.Reg
 		return openPostgres(ctx, config, reg)
 	case "mysql":
 		options := mysql.Options{Namespace: config.Namespace, Timeout: callTimeout}
+		if limit := reflect.ValueOf(&options).Elem().FieldByName("MaxConns"); limit.IsValid() {
+			limit.SetInt(int64(config.MaxConns))
+		}
 		must(mysql.Migrate(ctx, config.Address, options))
 		st := must(mysql.Open(ctx, config.Address, reg, options))
 		return database{st, st, must(sql.Open("mysql", config.Address)), sqlPool(must(sql.Open("mysql", config.Address)))}
