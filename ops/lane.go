@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -138,7 +139,7 @@ func measureLane(
 			return running, err
 		}
 	}
-	if depther, ok := queue.(backend.Depther); ok && lane.AsynqQueue == "" { // an Outbox has its own Redis
+	if depther := ability.Find[backend.Depther](queue); depther != nil && lane.AsynqQueue == "" { // an Outbox has its own Redis
 		asking, cancel := context.WithTimeout(ctx, read.QueueTimeout)
 		defer cancel()
 		if depth, err := depther.Depth(asking, st.Info().Queue(name)); err == nil {

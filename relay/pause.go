@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -14,12 +15,6 @@ import (
 // The tools of Asynq and River can pause a queue. The status and the dashboard often have only the store, and would
 // report a late lane. So the relay reports such a pause in its heartbeat. For the same reason they cannot end
 // it. They record a request as an event, and the relay ends the pause for them.
-
-// pauser is a queue with its own pause.
-type pauser interface {
-	PausedSince(ctx context.Context, queue string) (time.Time, error)
-	Unpause(ctx context.Context, queue string) error
-}
 
 const (
 	pauseCheckEvery   = time.Second
@@ -83,10 +78,7 @@ func (r *Relay) reportPause(since time.Time) {
 		if since.IsZero() {
 			return
 		}
-		state.Paused = r.queue.name
-		if named, ok := r.queue.pauser.(interface{ PausedBy() string }); ok {
-			state.PausedBy = named.PausedBy()
-		}
+		state.Paused, state.PausedBy = r.queue.name, ability.PausedBy(r.queue.pauser)
 	})
 	heartbeat.Soon(r.store)
 }

@@ -34,6 +34,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/internal/feature"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
@@ -140,32 +141,20 @@ type queue struct {
 	depther    backend.Depther
 	switcher   backend.Switcher
 	diverter   diverter
-	pauser     pauser
+	pauser     ability.Pauser
 	gatherer   gatherer
 }
 
 func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) queue {
 	q := queue{TaskBackend: given, name: name, mixed: lane.External}
-	q.txEnqueuer = optional[backend.TxEnqueuer](given)
-	q.limiter = optional[backend.Limiter](given)
-	q.depther = optional[backend.Depther](given)
-	q.switcher = optional[backend.Switcher](given)
-	q.diverter = optional[diverter](given)
-	q.pauser = optional[pauser](given)
-	q.gatherer = optional[gatherer](given)
+	q.txEnqueuer = ability.Own[backend.TxEnqueuer](given)
+	q.limiter = ability.Declared[backend.Limiter](given)
+	q.depther = ability.Declared[backend.Depther](given)
+	q.switcher = ability.Find[backend.Switcher](given)
+	q.diverter = ability.Find[diverter](given)
+	q.pauser = ability.Find[ability.Pauser](given)
+	q.gatherer = ability.Declared[gatherer](given)
 	return q
-}
-
-// optional returns an interface of a queue, or nil. The commands wrap the adapter of a program to hide secrets. Then
-// the adapter decides which interfaces exist, and the wrapper gets the calls for which it has a method.
-func optional[Interface any](queue backend.TaskBackend) Interface {
-	outer, wrapped := queue.(Interface)
-	if wrapper, ok := queue.(interface{ WrappedAdapter() backend.TaskBackend }); ok {
-		if inner, exists := wrapper.WrappedAdapter().(Interface); !exists || !wrapped {
-			return inner
-		}
-	}
-	return outer
 }
 
 // New checks the configuration. It does not connect.

@@ -20,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
@@ -112,7 +113,7 @@ func (d *demo) openQueue(ctx context.Context) error {
 	}
 	d.queue = queue
 	d.onExit(func(context.Context) error { closeQueue(); return nil })
-	if checker, ok := queue.(backend.Checker); ok {
+	if checker := ability.Find[backend.Checker](queue); checker != nil {
 		if err := checker.Check(ctx, d.queueName()); err != nil {
 			return fmt.Errorf("--backend: %w", err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
@@ -152,8 +153,8 @@ func (s *State) ChangedSince(
 
 // askQueues asks the queues of all lanes in parallel.
 func askQueues(ctx context.Context, info store.Info, queue backend.TaskBackend, lanes []*Lane) map[string]Queue {
-	depther, ok := queue.(backend.Depther)
-	if !ok {
+	depther := ability.Find[backend.Depther](queue)
+	if depther == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, QueueTimeout)

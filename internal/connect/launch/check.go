@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 )
@@ -51,8 +52,8 @@ func (p Process) checkStore(ctx context.Context, role ready.Role) error {
 
 // checkQueues continues after a ready.Busy, because another lane may have a worse error.
 func (p Process) checkQueues(ctx context.Context) (busy error) {
-	checker, ok := p.Queue.(backend.Checker)
-	if !ok {
+	checker := ability.Find[backend.Checker](p.Queue)
+	if checker == nil {
 		return nil
 	}
 	info := p.Store.Info()

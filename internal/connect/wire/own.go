@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
@@ -49,7 +50,7 @@ func NewOwnQueue(rawURL string) (*OwnQueue, error) {
 	return &OwnQueue{Secrets: secrets.New(values...)}, nil
 }
 
-// WrappedAdapter lets a relay see which optional interfaces the queue has.
+// WrappedAdapter lets package ability see which optional interfaces the queue has.
 func (q *OwnQueue) WrappedAdapter() backend.TaskBackend { return q.TaskBackend }
 
 func (q *OwnQueue) Enqueue(ctx context.Context, queue string, messages []waybill.Message) error {
@@ -70,23 +71,23 @@ func (q *OwnQueue) Consume(ctx context.Context, queue string, slots int, handle 
 }
 
 func (q *OwnQueue) Depth(ctx context.Context, queue string) (depth backend.Depth, err error) {
-	if depther, ok := q.TaskBackend.(backend.Depther); ok {
+	if depther := ability.Find[backend.Depther](q.TaskBackend); depther != nil {
 		depth, err = depther.Depth(ctx, queue)
 	}
 	return depth, q.HideError(err)
 }
 
 func (q *OwnQueue) Check(ctx context.Context, queue string) (err error) {
-	if checker, ok := q.TaskBackend.(backend.Checker); ok {
+	if checker := ability.Find[backend.Checker](q.TaskBackend); checker != nil {
 		err = checker.Check(ctx, queue)
 	}
 	return q.HideError(err)
 }
 
 func (q *OwnQueue) EnqueueTx(ctx context.Context, tx any, queue string, messages []waybill.Message) error {
-	return q.HideError(q.TaskBackend.(backend.TxEnqueuer).EnqueueTx(ctx, tx, queue, messages))
+	return q.HideError(ability.Own[backend.TxEnqueuer](q.TaskBackend).EnqueueTx(ctx, tx, queue, messages))
 }
 
 func (q *OwnQueue) Watch(ctx context.Context, queue string, switched func(reason error)) {
-	q.TaskBackend.(backend.Switcher).Watch(ctx, queue, func(reason error) { switched(q.HideError(reason)) })
+	ability.Find[backend.Switcher](q.TaskBackend).Watch(ctx, queue, func(reason error) { switched(q.HideError(reason)) })
 }
