@@ -78,6 +78,9 @@ func BacklogOf(ctx context.Context, st store.Store, precision Precision) (*Backl
 		return nil, err
 	}
 	for _, r := range b.Receivers {
+		if err := b.readTrend(ctx, st, r); err != nil {
+			return nil, err
+		}
 		r.forecastEnd()
 		if r.Estimated && (r.DoneIn-DoneSoon).Abs() < DoneSoon/3 { // the estimate could decide whether it is late
 			return BacklogOf(ctx, st, Exact)

@@ -1,6 +1,7 @@
 package read
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -44,6 +45,9 @@ func (b *Backlog) measure(r *Receiver) {
 		r.InPerMinute = new(r.withoutNoise(in))
 	}
 	later := Where(samples, func(s store.Tally) bool { return b.sampledAt(s.Minute, times).After(r.WaitsSince) })
+	if len(later) > 0 && r.Waiting > 0 && r.owedAt(later[0].Minute) == 0 { // the waiting ones weren't committed yet
+		later = later[1:]
+	}
 	if in, known := b.arrivals(r, later, began, times); known {
 		r.growth = new(in - r.settled)
 	}
@@ -57,7 +61,7 @@ func (r *Receiver) measureSpeedUp(begin time.Time, times laneTimes) (began time.
 		_, withPrevious := r.settledSince(minute.Add(-time.Minute))
 		previous, own := withPrevious-settled, settled
 		began = minute.Add(-times.lag)
-		start := clock.Latest(times.relays, times.workers, r.backlogBegan(settled))
+		start := clock.Latest(times.relays, times.workers, r.backlogBegan(settled, times))
 		hasStart := start.After(began) && start.Before(minute.Add(time.Minute))
 		if hasStart { // until then, the work went on as in the previous minute
 			own, began = own-previous*start.Sub(began).Minutes(), start
@@ -153,15 +157,24 @@ func (r *Receiver) isMeasurable(outcomes float64, span time.Duration) bool {
 
 // backlogBegan returns when the first of the settled deliveries came, if they came as fast as the running ones. After a
 // burst that is when the waiting ones came, but steady arrivals have begun earlier.
-func (r *Receiver) backlogBegan(settled float64) time.Time {
+func (r *Receiver) backlogBegan(settled float64, times laneTimes) time.Time {
 	earlier := r.WaitsSince.Sub(r.Oldest).Minutes() * settled / float64(max(r.Running, 1))
-	return r.WaitsSince.Add(-time.Duration(min(max(0, earlier), TallySpan.Minutes()) * float64(time.Minute)))
+	if earlier <= 0 {
+		return r.WaitsSince
+	}
+	// More have settled since the last heartbeats. If the tally covers a span of the work, they add the share
+	// unwritten/span, so this solves span = waited + earlier × (1 + unwritten/span).
+	waited := times.written.Sub(r.WaitsSince).Minutes()
+	half := (waited + earlier) / 2
+	span := half + math.Sqrt(half*half+earlier*max(0, times.unwritten.Minutes()))
+	return r.WaitsSince.Add(-time.Duration(min(span-waited, TallySpan.Minutes()) * float64(time.Minute)))
 }
 
 // laneTimes says which time the tally of a lane covers. Workers add their outcomes with each heartbeat.
 type laneTimes struct {
 	relays, workers time.Time     // when the first running one started
 	written         time.Time     // the workers' last heartbeat, on average
+	unwritten       time.Duration // since then
 	lag             time.Duration // from their last heartbeat in a minute to its end, on average
 }
 
@@ -177,6 +190,7 @@ func (b *Backlog) timesOf(lane string) laneTimes {
 		times.written = times.written.Add(-b.Age(p.SeenAt) / time.Duration(len(workers)))
 		times.lag += (writeEvery - p.SeenAt.Sub(p.SeenAt.Truncate(writeEvery))) / time.Duration(len(workers))
 	}
+	times.unwritten = b.At.Sub(times.written)
 	return times
 }
 
@@ -209,6 +223,8 @@ func (r *Receiver) owedAt(minute time.Time) float64 {
 func (r *Receiver) forecastEnd() {
 	minutes := 0.0
 	switch waiting := float64(r.Waiting + r.Running + r.Retrying - r.Waits.Held); {
+	case r.Grows: // readTrend has seen it before the samples could
+		return
 	case waiting == 0 || r.settled == 0:
 	case waiting <= r.settled, r.growth == nil: // a short queue is never empty while deliveries arrive
 		minutes = waiting / r.settled

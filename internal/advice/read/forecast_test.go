@@ -89,6 +89,14 @@ func (m *model) Counts(context.Context) ([]store.Count, error) {
 	}, nil
 }
 
+func (m *model) Matching(_ context.Context, f store.Filter) (int, error) {
+	rate := m.arrivals
+	if m.overload {
+		rate = 2 * speed
+	}
+	return int(rate * f.DueBefore.Sub(f.Since).Seconds()), nil
+}
+
 func (m *model) Processes(context.Context) (all []store.Process, err error) {
 	add := func(kind string, started int) {
 		all = append(all, store.Process{
