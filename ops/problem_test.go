@@ -138,7 +138,7 @@ $ bridge processes
 			b.beat(processes())
 		}, `crashing 0
 workers keep crashing: 3 have exited soon after starting since 00:05:00, most recently host:12 at 00:05:40
-Check their logs for the cause. The deliveries they were running will be retried when their leases expire.
+Check their logs for the cause.
 Roll back to the previous release, or give the workers more memory. To list the processes:
 $ bridge processes
 `},

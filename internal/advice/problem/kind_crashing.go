@@ -38,12 +38,22 @@ func crashing(s *read.State, open []*read.Receiver) []Finding {
 	_, deliveries, _ := wait(s, waiting...)
 	slices.SortFunc(ended, func(a, b store.Process) int { return a.SeenAt.Compare(b.SeenAt) })
 	first, last := ended[0], ended[len(ended)-1]
+	details := "Check their logs for the cause."
+	if holdLeases(s, ended) {
+		details += " The deliveries they were running will be retried when their leases expire."
+	}
 	return []Finding{{
 		Kind: Crashing, Explains: read.KeysOf(waiting), Since: first.SeenAt, Deliveries: deliveries,
 		What: fmt.Sprintf("workers keep crashing: %d have exited soon after starting since %s, most recently %s at %s",
 			len(ended), s.Clock(first.SeenAt), phrase.ProcessName(last.ID), s.Clock(last.SeenAt)),
-		Details: []string{
-			"Check their logs for the cause. The deliveries they were running will be retried when their leases expire.",
-		},
+		Details: []string{details},
 	}}
+}
+
+// holdLeases reports whether runs of lost workers are still waiting for their leases. Relays usually end those early.
+func holdLeases(s *read.State, lost []store.Process) bool {
+	isHeld := func(run store.Delivery) bool {
+		return run.LeaseEndsAt.After(s.At) && slices.ContainsFunc(lost, func(p store.Process) bool { return p.ID == run.ClaimedBy })
+	}
+	return slices.ContainsFunc(s.Receivers, func(r *read.Receiver) bool { return slices.ContainsFunc(r.LostRuns, isHeld) })
 }
