@@ -39,7 +39,7 @@ type Options struct {
 	Receivers Receivers
 	// Nested makes the batch a part of the batch that the running delivery belongs to, so Start needs the context of a
 	// receiver. The outer batch then waits for this one and for the deliveries of its completion event, and cancelling the
-	// outer batch cancels this one too. If the delivery isn't in an open batch, the new batch stands alone.
+	// outer batch cancels this one too. If the delivery isn't in a batch, the new batch stands alone.
 	Nested bool
 }
 
@@ -95,7 +95,8 @@ var ErrNoBatch = batches.ErrNoBatch
 // a member twice has no effect.
 //
 // Call it in the same transaction as [Start], or from a member's receiver. Anywhere else, the batch may already have
-// ended, and you get [ErrEnded].
+// ended, and you get [ErrEnded]. A member that is retried after its batch has ended can still add members, but the
+// completion event doesn't fire again.
 func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members ...int64) error {
 	if err := batches.Add(ctx, st, tx, id, members); err != nil {
 		return fmt.Errorf("add members to batch %d: %w", id, err)
@@ -127,11 +128,11 @@ type Result struct {
 // ResultFrom tells you how a batch ended. Call it in a receiver of the completion event, or in the handler of an Asynq
 // task that you used as that event. Anywhere else, it returns false. The same values are in the event's headers
 // batch-id, batch-name, batch-succeeded, batch-failed and batch-cancelled.
+//
+// If your receiver runs again after someone has retried or dismissed members, it gets their new outcomes once they have
+// all finished. So it can return an error for as long as Failed isn't 0. For that, each call in a repeated run counts
+// the members in the database, unless all had succeeded. The event's headers and payload never change.
 func ResultFrom(ctx context.Context) (Result, bool) {
-	running := waybill.DeliveryFrom(ctx)
-	if running == nil || running.Event == nil {
-		return Result{}, false
-	}
-	result, found := batches.ResultIn(running.Event.Headers)
+	result, found := batches.CurrentResult(ctx)
 	return Result(result), found
 }

@@ -145,7 +145,7 @@ func TestStartRefusesABatchThatWouldWaitForNothing(t *testing.T) {
 			return fmt.Sprint(err)
 		}
 		b.contains(start(plain, ids[1], 4711), "4711 is not the id of an event")
-		b.contains(start(plain, ids[0]), "is not the id of an event")
+		b.contains(start(plain, ids[1]+1), "is not the id of an event")
 		b.contains(start(batch.Options{Receivers: batch.Only("resise")}), `"resise" is not declared`)
 		b.contains(start(batch.Options{Receivers: batch.Only()}), "is empty")
 		b.contains(start(batch.Options{Nested: true}), "no delivery is running")
@@ -157,16 +157,17 @@ func TestStartRefusesABatchThatWouldWaitForNothing(t *testing.T) {
 
 func TestStartAcceptsMembersThatWereConsumedAndDeleted(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
-		reg := b.gallery()
-		reg.SetRetention("photo", 0, waybill.WhenSettled)
-		ctx, st := b.Context(), b.db.Open(reg)
-		ids := must(st.FireAll(ctx, photo{"x"}))(b)
-		b.cancel(st, store.Filter{Events: ids})
+		ctx, st := b.Context(), b.db.Open(b.gallery())
+		ids := must(st.FireAll(ctx, waybill.Envelope{Event: photo{"x"}, Delete: waybill.WhenSettled}))(b)
+		// Unlike package ops, the store records no event, so no higher id is left either.
+		cancelled, _, err := st.Cancel(ctx, store.Filter{Events: ids})
+		b.equal("cancelled", must(cancelled, err)(b), 1)
 		time.Sleep(2 * time.Second)
-		b.equal("pruned", must(ops.Prune(ctx, st, store.DefaultKeep, 0, byAnn))(b).Events, int64(1))
-		b.equal("start", inTx(ctx, st, func(tx waybill.Tx) error {
-			_, err := batch.Start(ctx, st, tx, album{"a"}, ids)
-			return err
+		must(st.Prune(ctx, store.PruneRequest{Keep: store.DefaultKeep}))(b)
+		b.equal("events", b.db.Count("event"), 0)
+		b.equal("start and add", inTx(ctx, st, func(tx waybill.Tx) error {
+			id, err := batch.Start(ctx, st, tx, album{"a"}, ids)
+			return cmp.Or(err, batch.Add(ctx, st, tx, id, ids...))
 		}), nil)
 	})
 }

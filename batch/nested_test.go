@@ -115,7 +115,7 @@ func TestCancelReachesNestedBatchesAfterAnOlderRelayEndedTheOuterOne(t *testing.
 	})
 }
 
-func TestMemberThatRunsAgainAfterTheEndStartsABatchOfItsOwn(t *testing.T) {
+func TestMemberThatRunsAgainAfterTheEndStartsItsNestedBatch(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		st := b.withFolders(b.gallery())
 		id, _ := b.start(st, album{"outer"}, plain, folder{Name: "late"})

@@ -221,7 +221,7 @@ func addFilterFlags(flags *pflag.FlagSet, filter *store.Filter, own *port.OwnIDs
 	flags.Func("receiver", "only deliveries to this `receiver`", once(&filter.Receiver))
 	const targetUsage = "only deliveries with this `target`: a destination, a key, or the type of a task without a key"
 	flags.Func("target", targetUsage, once(&filter.Target))
-	flags.Func("batch", "only deliveries in the batch with this `id`, excluding nested batches", batchID(&filter.Batch))
+	flags.Func("batch", "only deliveries in the batch with this `id`; only a retry includes nested batches", batchID(&filter.Batch))
 	event := ""
 	const eventUsage = "only deliveries of events with this `id or name`; list several ids as 41,42"
 	flags.Func("event", eventUsage, func(text string) error {

@@ -127,8 +127,10 @@ func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 		fmt.Fprintln(out, "  list:   ", a.named(command.ListBatchFailures(b.ID)))
 		fmt.Fprintln(out, "  retry:  ", a.named(command.RetryBatch(b.ID)))
 		fmt.Fprintln(out, "  dismiss:", a.named(command.DismissBatch(b.ID)))
-	} else if b.Failed > 0 {
-		fmt.Fprintln(out, "\nno failures are left to retry: they were retried, dismissed or pruned, or 0.8.0 ended the batch")
+	} else if b.Failed > 0 && b.MembersUnknown {
+		fmt.Fprintln(out, "\nits members are no longer known, so look for its failures among all failed deliveries")
+	} else if b.Failed > 0 && len(b.NestedFailures) == 0 {
+		fmt.Fprintln(out, "\nno failures are left to retry: they have been retried, dismissed or pruned")
 	}
 	if len(b.Nested) > 0 {
 		fmt.Fprintln(out, "\nnested batches:")
@@ -138,7 +140,7 @@ func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 		fmt.Fprintln(out, "there are more:", a.named(command.Batches), "--parent", b.ID, "--after", b.Nested[len(b.Nested)-1].ID)
 	}
 	if len(b.NestedFailures) > 0 {
-		fmt.Fprintln(out)
+		fmt.Fprintln(out, "\nto retry the failures of all nested batches that weren't cancelled:", a.named(command.RetryBatch(b.ID)))
 	}
 	for _, nested := range b.NestedFailures {
 		fmt.Fprintf(out, "nested batch %d still has %s: %s\n", nested.Batch,

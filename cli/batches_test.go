@@ -88,7 +88,7 @@ func TestRepairTheFailuresOfOneBatch(t *testing.T) {
 		b.reports(`"batch": 2`, "list", "--batch", "2", "--json")
 		b.reports("part of batch 1", "show", strings.Fields(strings.Split(b.succeeds("list", "--batch", "1").out, "\n")[1])[0])
 		b.reports("retried: 1", "retry", "--batch", "1")
-		b.reports("no failures are left to retry", "batches", "1")
+		b.reports("no failures are left to retry: they have been retried, dismissed or pruned", "batches", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "2", "--status", "failed")
 		for _, name := range []string{"list", "retry", "cancel", "errors"} {

@@ -35,6 +35,8 @@ retry the deliveries that are still waiting out their backoff. To test the desti
 An ID is a delivery's number or an Asynq task's id. To say what a number refers to, write
 "event 4711" or "task 4711". A task that was deleted in Asynq can only be retried by its id.
 
+With --batch, the failures in its nested batches are retried too, unless those were cancelled.
+
 A delivery that is scheduled for later keeps its due time, even if it was cancelled. To run it
 now, use --early or --status scheduled.
 
@@ -58,9 +60,6 @@ connection, it may still be running them.`,
 			return a.withSelection(cmd, args, &r.filter, func(st store.Store) error {
 				r.store = st
 				if err := a.selectOwn(cmd, st, r.own, &r.filter); err != nil {
-					return err
-				}
-				if err := a.noteNestedFailures(cmd, st, r.filter); err != nil {
 					return err
 				}
 				if r.wait {

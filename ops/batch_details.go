@@ -17,6 +17,8 @@ type BatchDetails struct {
 	// StillFailed counts the failed deliveries that nobody has retried or dismissed. Unlike Failed, it keeps changing after
 	// the batch has ended. It doesn't include those of nested batches.
 	StillFailed int64 `json:"still_failed"`
+	// MembersUnknown means that the list of members has been deleted, so their failures can't be found by batch.
+	MembersUnknown bool `json:"members_unknown,omitempty"`
 	// RetryWarning names the failure events that have already fired for those deliveries.
 	RetryWarning string `json:"retry_warning,omitempty"`
 	// NestedFailures lists the nested batches, at any depth, that still have failed deliveries.
@@ -49,7 +51,12 @@ func InspectBatch(ctx context.Context, st store.Store, id int64) (*BatchDetails,
 	if err != nil {
 		return nil, err
 	}
+	hasMembers, err := batches.TableOf(st).HasMembers(ctx, id)
+	if err != nil {
+		return nil, err
+	}
 	details := &BatchDetails{Batch: found[0], Nested: nested, MoreNested: next != 0}
+	details.MembersUnknown = details.Members > 0 && !hasMembers
 	for _, one := range failing {
 		if one.ID == id {
 			details.StillFailed = one.Failed

@@ -28,7 +28,7 @@ func TestFailuresOfBatches(t *testing.T) {
 		outer, middle, inner, other := b.startBatch(2), b.startBatch(1), b.startBatch(3), b.startBatch(1)
 		b.db.Exec(`UPDATE #batch SET parent_id = id - 1 WHERE id IN (2, 3)`)
 		b.end("crm", store.Ack{Status: waybill.Failed, Error: "bad row"})
-		b.retries(1, store.Filter{Batch: middle}, ops.Action{By: "ann"})
+		b.retries(1, store.Filter{Batch: middle, Limit: 1}, ops.Action{By: "ann"})
 
 		details, err := ops.InspectBatch(ctx, b.Store, outer)
 		b.must(err)
@@ -47,6 +47,14 @@ func TestFailuresOfBatches(t *testing.T) {
 		d, err := ops.Delivery(ctx, b.Store, page[0].ID, false)
 		b.must(err)
 		equal(b, "batch and operator", []any{page[0].Batch, d.Batch, d.Done[0].By}, []any{other, other, "bob"})
+
+		for _, want := range []bool{false, true} {
+			details, err = ops.InspectBatch(ctx, b.Store, other)
+			b.must(err)
+			equal(b, "members unknown", details.MembersUnknown, want)
+			b.db.Exec(`UPDATE #batch SET ended_at = created_at, members = 1`)
+			b.db.Exec(`DELETE FROM #batch_member`)
+		}
 	})
 }
 

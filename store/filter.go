@@ -24,9 +24,10 @@ type Filter struct {
 	// "scheduled" for later, "waiting" (all others that do not run), "unplanned" (a part of those) or "owed" (all).
 	State string `json:"state,omitempty"`
 
-	// Batch selects the deliveries that count for a batch, also after it has ended. It doesn't include those of the
-	// batches that are nested in it.
+	// Batch selects the deliveries that count for a batch, also after it has ended.
 	Batch int64 `json:"batch,omitempty"`
+	// Nested extends Batch to the batches that are nested in it at any depth, except for those that were cancelled.
+	Nested bool `json:"nested,omitempty"`
 
 	DueBefore time.Time `json:"-"` // only those that were first due before this time
 

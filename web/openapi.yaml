@@ -27,8 +27,8 @@ paths:
       summary: Find deliveries, newest first
       description: An id in q, or event:ID, leads to that delivery or event with the status 303.
         Here and in actions, q also takes dedupe_key:KEY and correlation_id:ID. If no event matches, the status is 404,
-        or 400 if a matching incoming row is not fired yet. batch:ID selects the deliveries of a batch, without those of
-        its nested batches.
+        or 400 if a matching incoming row is not fired yet. batch:ID selects the deliveries of a batch. Only a retry
+        includes the failures of its nested batches.
       parameters:
         - {$ref: "#/components/parameters/q"}
         - {$ref: "#/components/parameters/receiver"}
@@ -1898,6 +1898,11 @@ components:
                   type: object
                   additionalProperties:
                       type: integer
+              hanging_deliveries:
+                  description: HangingDeliveries has the delivery's id for each of those runs, so an id can occur several times.
+                  type: array
+                  items:
+                      type: integer
               in_memory:
                   description: InMemory reports that the relay's messages end with its process.
                   type: boolean
@@ -1980,6 +1985,11 @@ components:
               session:
                   description: Session is the number of a lock that ends with the process.
                   type: integer
+              short_of_connections:
+                  description: ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's MaxConns.
+                  type: array
+                  items:
+                      type: string
               size:
                   description: how many of its messages may wait
                   type: integer
@@ -2413,6 +2423,9 @@ components:
               members:
                   description: events
                   type: integer
+              members_unknown:
+                  description: MembersUnknown means that the list of members has been deleted, so their failures can't be found by batch.
+                  type: boolean
               more_nested:
                   description: there are more, which BatchFilter.Parent selects
                   type: boolean

@@ -104,6 +104,22 @@ func TestButtonsOfABatchChangeOnlyItsFailures(t *testing.T) {
 	})
 }
 
+func TestRetryOfABatchReachesNestedOnes(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.startImports()
+		if _, err := b.store.DB().Exec(`UPDATE waybill_batch SET parent_id = 1 WHERE id = 2`); err != nil {
+			t.Fatal(err)
+		}
+		b.work()
+		time.Sleep(10 * time.Second)
+		b.shows(b.post("oscar", "api/cancel", "reason=r&q=status:failed+batch:1"), 200, "3 deliveries are cancelled")
+		b.shows(b.get("oscar", "batch/1"), 200, "Retry all", "3 failed in batch 2")
+		b.shows(b.post("oscar", "api/retry", "reason=r&q=status:failed+batch:1"), 200,
+			"3 deliveries are sent again", "row.rejected has already fired for 3 deliveries")
+		b.shows(b.get("rita", "delivery/4"), 200, "oscar")
+	})
+}
+
 func TestOverviewSuggestsASeparateLane(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		run := func(context.Context, *waybill.Delivery) error { return nil }

@@ -26,6 +26,13 @@ func CheckBatch(ctx context.Context, st store.Store, filter store.Filter) error 
 	return UnknownBatch(filter.Batch)
 }
 
+// RetriesNested reports whether a retry reaches into nested batches. A repair does, but to run finished work again takes
+// an explicit choice, because a member that runs again also starts its nested batch again.
+func RetriesNested(filter store.Filter) bool {
+	isRepair := filter.Status != waybill.Succeeded && filter.Status != waybill.Cancelled
+	return filter.Batch != 0 && (filter.Nested || isRepair)
+}
+
 // UnknownBatch returns the error for a batch that doesn't exist.
 func UnknownBatch(id int64) error {
 	return input.NotFoundf("there is no batch %d: it may have been pruned; `%s` lists the others", id, command.Batches)

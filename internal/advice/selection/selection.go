@@ -9,6 +9,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/ops"
@@ -19,6 +20,7 @@ import (
 // before their time.
 func ForRetry(filter *store.Filter, action *ops.Action) {
 	action.Early = action.Early || filter.State == stored.Scheduled
+	filter.Nested = read.RetriesNested(*filter) // warnings have to cover the same deliveries
 	stateMeansPending(filter)
 }
 

@@ -17,6 +17,8 @@
 //     that add members.
 //  6. A cancel doesn't wait for the lock of rule 2, because the runs of a large batch can hold it all the time. Relays
 //     cancel whatever those transactions add. In MySQL it does wait, but later transactions wait behind it.
+//  7. A member that an operator retries after the end can still add members and nest batches, despite rule 2. They don't
+//     reopen the batch or change its totals, so that needs no lock. A prune keeps the batch as long as that member exists.
 //
 // The columns counted, succeeded, failed and cancelled of table batch_member are unused, and MySQL doesn't have them.
 package batches
@@ -99,14 +101,18 @@ func Start(ctx context.Context, st store.Store, tx waybill.Tx, request Request) 
 		Receivers: withAllKeys(c.registry, request.Receivers),
 	}
 	insert := func(ctx context.Context, tx sqldb.Writer) (_ []Batch, err error) {
-		if b.Parent, err = c.nestIn(ctx, tx, outer); err == nil {
-			b.ID, err = c.insert(ctx, tx, b, next)
-		}
+		b.ID, err = c.insert(ctx, tx, b, next)
 		return []Batch{b}, err
 	}
-	err = c.explainEnd(ctx, c.addMembers(ctx, request.Members, insert), current)
-	if errors.Is(err, ErrEnded) && !errors.Is(err, ErrCancelled) { // an operator has retried the member after the end
-		outer = nil
+	nestAndInsert := func(ctx context.Context, tx sqldb.Writer) (_ []Batch, err error) {
+		if b.Parent, err = c.nestIn(ctx, tx, outer); err != nil {
+			return nil, err
+		}
+		return insert(ctx, tx)
+	}
+	err = c.explainEnd(ctx, c.addMembers(ctx, request.Members, nestAndInsert), current)
+	if hasCompleted(err) { // an operator has retried the member after the end
+		b.Parent = slices.Max(current)
 		err = c.addMembers(ctx, request.Members, insert)
 	}
 	return b.ID, err
@@ -121,7 +127,7 @@ func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members [
 	return c.addTo(ctx, []int64{id}, members)
 }
 
-// AddToCurrent adds members to the open batches of the running delivery.
+// AddToCurrent adds members to the open batches of the running delivery, or else to its ended ones.
 func AddToCurrent(ctx context.Context, st store.Store, tx waybill.Tx, members []int64) error {
 	ctx, c, err := newCall(ctx, st, tx)
 	if err != nil {
@@ -248,7 +254,26 @@ func (c call) addTo(ctx context.Context, ids, members []int64) error {
 	err := c.addMembers(ctx, members, func(ctx context.Context, tx sqldb.Writer) ([]Batch, error) {
 		return c.share(ctx, tx, ids)
 	})
-	return c.explainEnd(ctx, err, ids)
+	if err = c.explainEnd(ctx, err, ids); hasCompleted(err) && waybill.DeliveryFrom(ctx) != nil {
+		return c.addAfterEnd(ctx, ids, members)
+	}
+	return err
+}
+
+// hasCompleted reports whether an error of explainEnd is about batches that have ended without being cancelled.
+func hasCompleted(err error) bool { return errors.Is(err, ErrEnded) && !errors.Is(err, ErrCancelled) }
+
+// addAfterEnd adds members to those of some ended batches that the running delivery belongs to.
+func (c call) addAfterEnd(ctx context.Context, ids, members []int64) error {
+	own, err := c.currentBatches(ctx)
+	if err != nil && !errors.Is(err, ErrNoBatch) {
+		return err
+	}
+	ended, err := c.latest(ctx, slices.DeleteFunc(own, func(id int64) bool { return !slices.Contains(ids, id) }))
+	if len(ended) == 0 {
+		return cmp.Or(err, waybill.Permanent(ErrEnded))
+	}
+	return c.addMembers(ctx, members, func(context.Context, sqldb.Writer) ([]Batch, error) { return ended, nil })
 }
 
 // membersAtOnce limits the members of one statement, because each statement has the time of one call.

@@ -22,21 +22,24 @@ func (table Table) Cancel(ctx context.Context, id int64) (cancelled []int64, err
 	if err != nil {
 		return nil, err
 	}
-	for next := []int64{id}; len(next) > 0; next = next[1:] {
-		var changed []int64
-		if err := t.db.Write(ctx, sqldb.Collect(&changed, scan.One, t.sql.cancel(named.Args{"id": next[0]}))); err != nil {
-			return nil, fmt.Errorf("mark batch %d as cancelled: %w", next[0], err)
+	// A batch that has ended can still have open ones inside, which a retried member has started.
+	for next := []Batch{{ID: id}}; len(next) > 0; next = next[1:] {
+		args := named.Args{"id": next[0].ID}
+		if next[0].EndedAt.IsZero() {
+			var changed []int64
+			if err := t.db.Write(ctx, sqldb.Collect(&changed, scan.One, t.sql.cancel(args))); err != nil {
+				return nil, fmt.Errorf("mark batch %d as cancelled: %w", next[0].ID, err)
+			}
+			cancelled = append(cancelled, changed...)
 		}
-		cancelled = append(cancelled, changed...)
-		children, err := t.readAll(ctx, t.sql.children, named.Args{"id": next[0]})
+		if len(cancelled) == 0 { // the batch itself has ended
+			break
+		}
+		children, err := t.readAll(ctx, t.sql.children, args)
 		if err != nil {
 			return nil, err
 		}
-		for _, child := range children {
-			if child.EndedAt.IsZero() {
-				next = append(next, child.ID)
-			}
-		}
+		next = append(next, children...)
 	}
 	return cancelled, nil
 }

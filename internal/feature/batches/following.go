@@ -143,8 +143,8 @@ func (r Result) addTo(headers map[string]string) {
 	}
 }
 
-// ResultIn reads the headers of a completion event.
-func ResultIn(headers map[string]string) (result Result, found bool) {
+// resultIn reads the headers of a completion event.
+func resultIn(headers map[string]string) (result Result, found bool) {
 	result.Name = headers[nameHeader]
 	for name, number := range result.numbers() {
 		var err error

@@ -2,13 +2,12 @@ package batches
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"math"
+	"regexp"
+	"strconv"
 
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -16,8 +15,8 @@ import (
 
 var errNotAnEvent = errors.New("is not the id of an event: pass the ids that Fire has returned")
 
-// checkMembers refuses sorted ids that are evidently something else, such as the ids of photos. It can't demand that
-// every event exists, because a prune may already have deleted one that an earlier transaction fired.
+// checkMembers refuses sorted ids that the database has never given to an event, such as the ids of photos. It can't
+// demand that any of the events exists, because a prune may already have deleted all of them.
 func (c call) checkMembers(ctx context.Context, members []int64) error {
 	if len(members) == 0 {
 		return nil
@@ -25,26 +24,43 @@ func (c call) checkMembers(ctx context.Context, members []int64) error {
 	if members[0] <= 0 {
 		return fmt.Errorf("%d %w", members[0], errNotAnEvent)
 	}
-	const sample = 100
 	newest := members[len(members)-1]
-	var plausible []bool
-	args := named.Args{"newest": newest, "events": members[max(0, len(members)-sample):]}
-	err := c.readLatest(ctx, sqldb.Query(&plausible, scan.One, c.sql.areEvents, args))
-	if err == nil && !plausible[0] && !deletesConsumed(ctx, c.registry) {
-		return fmt.Errorf("%d %w", newest, errNotAnEvent)
+	if issued, err := c.wasIssued(ctx, newest); issued || err != nil {
+		return err
 	}
-	return err
+	return fmt.Errorf("%d %w", newest, errNotAnEvent)
 }
 
-// deletesConsumed reports whether the program receives events that are deleted as soon as they have been consumed. All
-// members of its batches can then be gone for a good reason. A plan is the only place where a registry shows that.
-func deletesConsumed(ctx context.Context, reg *waybill.Registry) bool {
-	ctx = waybill.Suppress(ctx, "only the retention is needed")
-	isDeleted := func(name string) bool {
-		plan, err := reg.Plan(ctx, waybill.Event{Name: name, Payload: json.RawMessage("{}")})
-		return err == nil && plan.Event.Headers[stored.DeleteHeader] != ""
+// wasIssued reports whether the ids of events have reached a number. In doubt, they have.
+func (c call) wasIssued(ctx context.Context, id int64) (bool, error) {
+	var issued []bool
+	if err := c.readLatest(ctx, sqldb.Query(&issued, scan.One, c.sql.wasIssued, named.Args{"event": id})); err != nil {
+		return false, err
 	}
-	return slices.ContainsFunc(reg.Receivers(""), func(r *waybill.Receiver) bool {
-		return isDeleted(r.Event) || slices.ContainsFunc(r.Events, isDeleted)
-	})
+	if issued[0] || c.sql.showEvents == "" {
+		return issued[0], nil
+	}
+	var next []int64
+	err := c.readLatest(ctx, sqldb.Query(&next, scanNextID, c.sql.showEvents))
+	return err == nil && id < next[0], err
+}
+
+// tableOptions has no counter until the first insert. Some values of sql_mode hide all options.
+var tableOptions = regexp.MustCompile(`\n\).* ENGINE=\w+(?: AUTO_INCREMENT=(\d+))?`)
+
+// scanNextID finds the counter in the row of statements.showEvents.
+func scanNextID(r scan.Row, next *int64) (err error) {
+	var table, definition string
+	if err := r.Scan(&table, &definition); err != nil {
+		return err
+	}
+	switch options := tableOptions.FindStringSubmatch(definition); {
+	case options == nil:
+		*next = math.MaxInt64
+	case options[1] == "":
+		*next = 1
+	default:
+		*next, err = strconv.ParseInt(options[1], 10, 64)
+	}
+	return err
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // neededMembers returns the members that a batch has yet to count, or that the receivers of its completion event may
-// still ask for.
+// still ask for, also when someone retries them after a failure.
 func neededMembers(ctx context.Context, p plug.Prune) (members []int64, err error) {
 	if exists, err := feature.Has(ctx, p.DB, "batch"); !exists || len(p.Events) == 0 {
 		return nil, err

@@ -116,10 +116,14 @@ func Condition(db sqldb.Tables, filter store.Filter, row string, inHistory bool)
 		return `false`
 	}
 	id := strconv.FormatInt(filter.Batch, 10)
-	condition := t.sql.belongs(row, id)
+	batches := `= ` + id
+	if filter.Nested && t.sql.hasColumns {
+		batches = t.sql.inTree(id)
+	}
+	condition := t.sql.belongs(row, batches)
 	// Other searches have few rows to check. This one would have to check the whole history.
 	if inHistory && filter.IDs == nil && filter.Events == nil && filter.Status != waybill.Failed {
-		condition = t.sql.isMember(id) + ` AND ` + condition
+		condition = t.sql.isMember(batches) + ` AND ` + condition
 	}
 	return condition
 }

@@ -159,19 +159,11 @@ func (t tables) readProgress(ctx context.Context, all []Batch) error {
 		if !b.EndedAt.IsZero() {
 			continue
 		}
-		each := func(r scan.Row) error {
-			var p, nested Progress
-			err := scanBatchWith(r, b, &p.Members, &p.Owed, &p.NewestOwed, &p.Succeeded, &p.Failed, &p.Cancelled,
-				&p.NewestFailed, scan.Time(&p.SettledAt),
-				&p.OpenNested, &p.OldestNested, &nested.Cancelled, scan.Time(&nested.SettledAt))
-			p.Cancelled, p.SettledAt = p.Cancelled+nested.Cancelled, clock.Latest(p.SettledAt, nested.SettledAt)
+		reads = append(reads, t.count(b, func(p Progress) {
 			if b.EndedAt.IsZero() {
 				b.Progress = p
 			}
-			return err
-		}
-		args := []any{named.Args{"id": b.ID}}
-		reads = append(reads, sqldb.Statement{Text: t.sql.progress, Args: args, Reset: func() {}, Each: each})
+		}))
 	}
 	if len(reads) == 0 {
 		return nil
@@ -180,6 +172,20 @@ func (t tables) readProgress(ctx context.Context, all []Batch) error {
 		return fmt.Errorf("count the deliveries of members: %w", err)
 	}
 	return nil
+}
+
+// count returns a statement that reads a batch again, and passes the present state of its members to found.
+func (t tables) count(b *Batch, found func(Progress)) sqldb.Statement {
+	each := func(r scan.Row) error {
+		var p, nested Progress
+		err := scanBatchWith(r, b, &p.Members, &p.Owed, &p.NewestOwed, &p.Succeeded, &p.Failed, &p.Cancelled,
+			&p.NewestFailed, scan.Time(&p.SettledAt),
+			&p.OpenNested, &p.OldestNested, &nested.Cancelled, scan.Time(&nested.SettledAt))
+		p.Cancelled, p.SettledAt = p.Cancelled+nested.Cancelled, clock.Latest(p.SettledAt, nested.SettledAt)
+		found(p)
+		return err
+	}
+	return sqldb.Statement{Text: t.sql.progress, Args: []any{named.Args{"id": b.ID}}, Reset: func() {}, Each: each}
 }
 
 // watch asks for a member that keeps a batch open.

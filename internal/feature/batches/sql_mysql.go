@@ -49,9 +49,8 @@ INSERT INTO waybill_batch (name, next_event, options, created_at, session_id` + 
 VALUES (@name, @next_event, @options, @now, @writer` + f.either(`, NULLIF(@parent, 0), NULLIF(@receivers, '')`, "") + `);
 SELECT 0 + LAST_INSERT_ID() LIMIT 1`, // ProxySQL would answer the plain form itself
 		addMembers: addMembersMySQL,
-		areEvents: `
-SELECT ` + mysqlExists("waybill_event FORCE INDEX (PRIMARY) WHERE id IN (@events)") + `
-   AND @newest <= (SELECT max(id) FROM waybill_event)`,
+		wasIssued:  `SELECT @event <= COALESCE(max(id), 0) FROM waybill_event`,
+		showEvents: `SHOW CREATE TABLE waybill_event`, // MySQL caches the counter in information_schema for a day
 
 		anyOpen: `SELECT count(*) FROM (SELECT 1 FROM ` + byEnd + ` WHERE ended_at IS NULL LIMIT 1) AS one`,
 
@@ -105,12 +104,16 @@ SELECT b.id, ` + f.either("COALESCE(max(b.parent_id), 0)", "0") + `, count(DISTI
        STRAIGHT_JOIN ` + byEvent + ` ON m.event_id = h.event_id STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
  WHERE is_failed = 1 AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
 
-		belongs: func(row, id string) string {
+		belongs: func(row, batches string) string {
 			return mysqlExists(byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
-        WHERE m.event_id = ` + row + `.event_id AND batch_id = ` + id + ` AND ` + counts(row))
+        WHERE m.event_id = ` + row + `.event_id AND batch_id ` + batches + ` AND ` + counts(row))
 		},
-		isMember: func(id string) string {
-			return `event_id IN (SELECT event_id FROM ` + byBatch + ` WHERE batch_id = ` + id + `)`
+		isMember: func(batches string) string {
+			return `event_id IN (SELECT event_id FROM ` + byBatch + ` WHERE batch_id ` + batches + `)`
+		},
+		inTree: func(id string) string {
+			return `IN (SELECT id FROM (` +
+				tree(`waybill_batch`, `STRAIGHT_JOIN waybill_batch AS child FORCE INDEX (by_parent)`, id) + `) AS whole)`
 		},
 
 		end: `
@@ -125,7 +128,8 @@ UPDATE waybill_batch
 
 		neededAmong: `
 SELECT event_id FROM ` + byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
- WHERE event_id IN (@events) AND (b.ended_at IS NULL OR ` + mysqlExists(owed+" WHERE d.event_id = b.fired_id") + `)`,
+ WHERE event_id IN (@events) AND (b.ended_at IS NULL OR ` + mysqlExists(owed+" WHERE d.event_id = b.fired_id") + `
+       OR ` + mysqlExists(history+" WHERE h.event_id = b.fired_id AND is_failed = 1") + `)`,
 		forgetEvents: sqldb.Selection{
 			Table: "waybill_batch_member", Unindexed: memberUnindexed, Condition: `true`, Lock: sqldb.SkipLocked,
 			Find: `SELECT id FROM ` + byEvent + ` WHERE event_id IN (@events) AND @visible`,

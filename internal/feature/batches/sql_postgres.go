@@ -37,12 +37,9 @@ VALUES (@name::text, @next_event::text::json, @options::text::json, now()
 		addMembers: f.withMembers(`
 INSERT INTO waybill.batch_member (batch_id, event_id` + f.either(", receivers", "") + `)
 SELECT @id::bigint, unnest(@events::bigint[])` + f.either(`, NULLIF(@receivers::text, '')`, "") + ` ON CONFLICT DO NOTHING`),
-		// Above READ COMMITTED, the snapshot can lack an event, and reading events would make transactions conflict.
-		areEvents: `
+		wasIssued: `
 SELECT CASE WHEN NOT has_sequence_privilege(/*name*/'waybill.event_id_seq', 'USAGE, SELECT') THEN true
-            WHEN @newest::bigint > COALESCE(pg_sequence_last_value(/*name*/'waybill.event_id_seq'), 0) THEN false
-            WHEN current_setting('transaction_isolation') <> 'read committed' THEN true
-            ELSE (SELECT count(id) > 0 FROM waybill.event WHERE id = ANY(@events::bigint[])) END`,
+            ELSE @event::bigint <= COALESCE(pg_sequence_last_value(/*name*/'waybill.event_id_seq'), 0) END`,
 
 		anyOpen: `SELECT count(*) FROM (SELECT FROM waybill.batch WHERE ended_at IS NULL ORDER BY ended_at, id LIMIT 1) AS first`,
 		mayRead: `SELECT has_table_privilege(/*name*/'waybill.batch', 'SELECT')::integer`,
@@ -106,13 +103,16 @@ SELECT b.id, ` + f.either("COALESCE(max(b.parent_id), 0)", "0") + `, count(*), m
  CROSS JOIN LATERAL (SELECT * FROM waybill.batch_member WHERE event_id = h.event_id OFFSET 0) AS m` + withBatch + `
  WHERE outcome = 'failed' AND retried_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
 
-		belongs: func(row, id string) string {
+		belongs: func(row, batches string) string {
 			return `EXISTS (
        SELECT FROM (SELECT * FROM waybill.batch_member WHERE event_id = ` + row + `.event_id OFFSET 0) AS m` + withBatch + `
-        WHERE batch_id = ` + id + ` AND ` + counts(row) + ` OFFSET 0)`
+        WHERE batch_id ` + batches + ` AND ` + counts(row) + ` OFFSET 0)`
 		},
-		isMember: func(id string) string {
-			return `event_id = ANY(ARRAY(SELECT event_id FROM waybill.batch_member WHERE batch_id = ` + id + `))`
+		isMember: func(batches string) string {
+			return `event_id = ANY(ARRAY(SELECT event_id FROM waybill.batch_member WHERE batch_id ` + batches + `))`
+		},
+		inTree: func(id string) string {
+			return `= ANY(ARRAY(` + tree(`waybill.batch`, `JOIN waybill.batch AS child`, id) + `))`
 		},
 
 		end: `
@@ -133,7 +133,8 @@ UPDATE waybill.batch SET cancelled_at = COALESCE(cancelled_at, now()), next_even
 		neededAmong: `
 SELECT event_id FROM waybill.batch_member AS m` + withBatch + `
  WHERE event_id = ANY(@events::bigint[])
-   AND (b.ended_at IS NULL OR EXISTS (SELECT FROM waybill.delivery WHERE event_id = b.fired_id OFFSET 0))`,
+   AND (b.ended_at IS NULL OR EXISTS (SELECT FROM waybill.delivery WHERE event_id = b.fired_id OFFSET 0) OR EXISTS (
+       SELECT FROM waybill.history WHERE event_id = b.fired_id AND outcome || '' = 'failed' AND retried_at IS NULL OFFSET 0))`,
 		forgetEvents: sqldb.Plain(`DELETE FROM waybill.batch_member WHERE event_id = ANY(@events::bigint[])`),
 		deleteEnded: sqldb.Plain(`
 DELETE FROM waybill.batch WHERE id = ANY(ARRAY(

@@ -39,9 +39,7 @@ VALUES (@name, @next_event, @options, @now, NULLIF(@parent, 0), NULLIF(@receiver
 		addMembers: f.withMembers(`
 INSERT OR IGNORE INTO waybill_batch_member (batch_id, event_id, receivers)
 SELECT @id, value, NULLIF(@receivers, '') FROM json_each(@events)`),
-		areEvents: `
-SELECT EXISTS (SELECT * FROM json_each(@events) CROSS JOIN waybill_event AS e ON e.id = value)
-   AND @newest <= (SELECT max(id) FROM waybill_event)`,
+		wasIssued: `SELECT @event <= COALESCE((SELECT seq FROM sqlite_sequence WHERE name = /*name*/'waybill_event'), 0)`,
 
 		anyOpen: `SELECT EXISTS (SELECT * FROM waybill_batch INDEXED BY waybill_batch_ended WHERE ended_at IS NULL)`,
 
@@ -91,14 +89,18 @@ SELECT b.id, ` + f.either("COALESCE(max(b.parent_id), 0)", "0") + `, count(*), m
  WHERE outcome = 'failed' AND retried_at IS NULL AND ` + counts("h") + ` GROUP BY b.id ORDER BY b.id`,
 
 		// The store's rows have no name, so the statement gives them one before other tables hide their columns.
-		belongs: func(row, id string) string {
+		// The plus keeps SQLite from searching the index once for each batch of a tree.
+		belongs: func(row, batches string) string {
 			return `EXISTS (
        SELECT * FROM (SELECT event_id, receiver) AS ` + row + `
-        CROSS JOIN ` + byBatch + ` ON batch_id = ` + id + ` AND m.event_id = ` + row + `.event_id
+        CROSS JOIN ` + byEvent + ` ON +batch_id ` + batches + ` AND m.event_id = ` + row + `.event_id
         CROSS JOIN ` + batch + ` ON b.id = batch_id WHERE ` + counts(row) + `)`
 		},
-		isMember: func(id string) string {
-			return `event_id IN (SELECT event_id FROM ` + byBatch + ` WHERE batch_id = ` + id + `)`
+		isMember: func(batches string) string {
+			return `event_id IN (SELECT event_id FROM ` + byBatch + ` WHERE batch_id ` + batches + `)`
+		},
+		inTree: func(id string) string {
+			return `IN (` + tree(`waybill_batch`, `CROSS JOIN waybill_batch AS child INDEXED BY waybill_batch_parent`, id) + `)`
 		},
 
 		end: `
@@ -114,7 +116,8 @@ UPDATE waybill_batch SET cancelled_at = COALESCE(cancelled_at, @now), next_event
 
 		neededAmong: `
 SELECT event_id FROM ` + byEvent + ` CROSS JOIN ` + batch + ` ON b.id = batch_id
- WHERE ` + inEvents + ` AND (b.ended_at IS NULL OR EXISTS (SELECT * FROM ` + owed + ` WHERE d.event_id = b.fired_id))`,
+ WHERE ` + inEvents + ` AND (b.ended_at IS NULL OR EXISTS (SELECT * FROM ` + owed + ` WHERE d.event_id = b.fired_id)
+       OR EXISTS (SELECT * FROM ` + history + ` WHERE h.event_id = b.fired_id AND outcome = 'failed' AND retried_at IS NULL))`,
 		forgetEvents: sqldb.Plain(`DELETE FROM ` + byEvent + ` WHERE ` + inEvents),
 		deleteEnded: sqldb.Plain(`
 DELETE FROM ` + batch + `

@@ -17,7 +17,9 @@ type statements struct {
 
 	insert     string // @name, @next_event, @options, @parent, @receivers; returns the id
 	addMembers func(id int64, events []int64, receivers string) sqldb.Statement
-	areEvents  string // whether ids have been given out up to @newest, and one of @events exists
+	wasIssued  string // whether ids have been given out up to @event
+	// showEvents returns the name and the definition of table event, if wasIssued only knows the events that still exist.
+	showEvents string `sql:"optional"`
 
 	// anyOpen returns 1 if a batch is open, and otherwise 0. mayRead returns that for the role's right to run it.
 	anyOpen string
@@ -40,9 +42,10 @@ type statements struct {
 	memberships                         string // of @events
 	failing                             string // each batch with failed deliveries: its id, its parent, their number and the oldest time
 
-	// These are conditions for a statement of the store: see Condition.
-	belongs  func(row, id string) string
-	isMember func(id string) string
+	// These are conditions for a statement of the store: see Condition. batches follows batch_id, as in "= 7".
+	belongs  func(row, batches string) string
+	isMember func(batches string) string
+	inTree   func(id string) string // returns batches for the result of tree
 
 	end        string          // @id; sets @fired and the totals @members, @succeeded, @failed and @cancelled
 	setState   sqldb.Operation // @id, @state; skips a locked row
@@ -86,6 +89,15 @@ func nested(from string) string {
 	return `(SELECT count(*) - count(ended_at) AS n, COALESCE(min(CASE WHEN ended_at IS NULL THEN id END), 0) AS oldest,
                count(cancelled_at) AS cancels, max(ended_at) AS last_end
           FROM ` + from + `) AS inside`
+}
+
+// tree returns a query for the ids of a batch and of those that are nested in it at any depth, unless they were cancelled.
+// join adds the table of batches as child. A child is always newer, unless a row was edited, which must not cause a loop.
+func tree(table, join, id string) string {
+	return `WITH RECURSIVE tree (id) AS (
+       SELECT id FROM ` + table + ` WHERE id = ` + id + ` UNION ALL
+       SELECT child.id FROM tree ` + join + ` ON child.parent_id = tree.id
+        WHERE child.id > tree.id AND child.cancelled_at IS NULL) SELECT id FROM tree`
 }
 
 var feature = sqldb.Feature[statements]{Name: "batches"}

@@ -108,7 +108,7 @@ func (table Table) FailedMembers(ctx context.Context, id, after int64, limit int
 	if failed, err := t.readMembers(ctx, t.sql.failedMembers, id, after, limit); err != nil || len(failed) > 0 || after > 0 {
 		return failed, err
 	}
-	if first, err := t.readMembers(ctx, t.sql.members, id, 0, 1); err != nil || len(first) > 0 {
+	if known, err := table.HasMembers(ctx, id); err != nil || known {
 		return nil, err
 	}
 	b, err := t.readOne(ctx, id)
@@ -119,6 +119,16 @@ func (table Table) FailedMembers(ctx context.Context, id, after int64, limit int
 		err = waybill.Permanent(errors.New("its members are no longer known: they were pruned, or a relay of 0.8.0 ended it"))
 	}
 	return nil, err
+}
+
+// HasMembers reports whether any member of a batch is still known.
+func (table Table) HasMembers(ctx context.Context, id int64) (bool, error) {
+	t, err := mustOpen(ctx, table.port.Tables())
+	if err != nil {
+		return false, err
+	}
+	first, err := t.readMembers(ctx, t.sql.members, id, 0, 1)
+	return len(first) > 0, err
 }
 
 // maxOverdue limits the batches that Overdue counts through.
