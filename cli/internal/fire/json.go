@@ -182,7 +182,7 @@ func explainJSON(what string, text []byte, wrong *json.SyntaxError) error {
 	case strings.Contains(wrong.Error(), "unexpected end"):
 		return fmt.Errorf("%s is not JSON: it ends too early: close every quote and bracket", what)
 	}
-	before := text[:max(0, wrong.Offset-1)]
+	before := text[:max(0, wrong.Offset-firstOffset())]
 	letter, _ := utf8.DecodeRune(text[len(before):])
 	place := fmt.Sprintf("column %d", utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])+1)
 	if lines := bytes.Count(before, []byte("\n")); lines > 0 {
@@ -190,6 +190,12 @@ func explainJSON(what string, text []byte, wrong *json.SyntaxError) error {
 	}
 	return fmt.Errorf("%s is not JSON: invalid character %q at %s: %s",
 		what, letter, place, jsonAdvice(before, text[len(before):], wrong.Error()))
+}
+
+// firstOffset returns the Offset of a mistake in the first byte. It is 1, but 0 with GOEXPERIMENT=jsonv2.
+func firstOffset() int64 {
+	wrong, _ := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte("?"), new(any)))
+	return wrong.Offset
 }
 
 // jsonAdvice says how to correct the usual mistakes. cause is the text of package json.

@@ -47,6 +47,23 @@ func TestFieldsOfALine(t *testing.T) {
 	}
 }
 
+func TestPlaceOfAMistakeInAPayload(t *testing.T) {
+	t.Parallel()
+	for payload, want := range map[string]string{
+		`x`:           "'x' at column 1",
+		`{“id”: 1}`:   "'“' at column 2",
+		"[\n1,\n]":    "']' at line 3, column 1: remove the comma",
+		`[-Infinity]`: "no NaN or Infinity",
+		`"C:\Users"`:  `a backslash as \\`,
+		`{} {}`:       "'{' at column 4: write only one value",
+		`[1`:          "ends too early",
+	} {
+		if err := CheckPayload("f", []byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v\nwant %s", payload, err, want)
+		}
+	}
+}
+
 func TestSpellingsInALine(t *testing.T) {
 	t.Parallel()
 	checkLineField(t, "occurred_at", spellings.Times, func(e Event) time.Time { return e.OccurredAt })
