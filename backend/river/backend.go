@@ -32,6 +32,7 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 )
 
 // Backend is a connection to River's queues.
@@ -63,8 +64,16 @@ type Options struct {
 }
 
 // Open returns a Backend that uses River's tables in the pool's database. It never closes your pool, but it does reset
-// the pool's connections if the server stops accepting writes, as happens after a failover.
+// the pool's connections if the server stops accepting writes, as happens after a failover. The pool has to come from
+// pgxpool.New or pgxpool.NewWithConfig, because Waybill can't copy the settings of one from pgxpool.New2.
 func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, error) {
+	if err := extraconn.Check(pool); err != nil {
+		return nil, fmt.Errorf("open River: %w", err)
+	}
+	return newBackend(ctx, pool, opts)
+}
+
+func newBackend(ctx context.Context, pool *pgxpool.Pool, opts []Options) (*Backend, error) {
 	var options Options
 	if len(opts) > 0 {
 		options = opts[0]

@@ -19,7 +19,7 @@ import (
 // Several processes may call it at once. It waits for up to a minute for other transactions on the
 // tables, and lets new ones pass in that time.
 func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed bool, err error) {
-	b, err := Open(ctx, pool, opts...)
+	b, err := newBackend(ctx, pool, opts) // any pool will do
 	if err != nil {
 		return false, err
 	}

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/schema"
-	"github.com/waybill-go/waybill/internal/storage/spare"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store/internal/turns"
@@ -250,7 +250,7 @@ func (o *operations) awaitCheck(ctx context.Context) error {
 // checkOutside runs Check on a new connection, because the callers' transactions can hold all
 // connections of the pool.
 func (o *operations) checkOutside(ctx context.Context) error {
-	pool, err := spare.Single(o.pool)
+	pool, err := extraconn.Single(o.pool)
 	if err != nil {
 		return err
 	}

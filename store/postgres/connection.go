@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/primary"
 	"github.com/waybill-go/waybill/internal/storage/spare"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -201,12 +202,12 @@ func (o *operations) checkPooler(ctx context.Context) error {
 	if err != nil || !pooled {
 		return err
 	}
-	one, err := o.connect(ctx)
+	one, err := extraconn.Connect(ctx, o.pool)
 	if err != nil {
 		return err
 	}
 	defer one.Close(ctx)
-	two, err := o.connect(ctx)
+	two, err := extraconn.Connect(ctx, o.pool)
 	if err != nil {
 		return err
 	}
@@ -229,24 +230,6 @@ func (o *operations) isPooled(ctx context.Context) (bool, error) {
 	}
 	pid, err := serverProcess(ctx, conn.Conn())
 	return err == nil && pid != conn.Conn().PgConn().PID(), err
-}
-
-// connect makes a connection like those of the pool, and outside of it.
-func (o *operations) connect(ctx context.Context) (*pgx.Conn, error) {
-	config := o.pool.Config()
-	if config.BeforeConnect != nil {
-		if err := config.BeforeConnect(ctx, config.ConnConfig); err != nil {
-			return nil, err
-		}
-	}
-	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
-	if err != nil || config.AfterConnect == nil {
-		return conn, err
-	}
-	if err := config.AfterConnect(ctx, conn); err != nil {
-		return nil, errors.Join(err, conn.Close(ctx))
-	}
-	return conn, nil
 }
 
 // statementTries limits how often the pooler is asked if it always uses one connection.

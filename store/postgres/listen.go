@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -46,7 +47,7 @@ func (o *operations) Listen(ctx context.Context, lane string, notify func()) err
 func (o *operations) listen(ctx context.Context, notify func(lane string)) error {
 	l := &listener{operations: o, notify: notify}
 	err := o.within(ctx, func(ctx context.Context) (err error) {
-		l.conn, err = o.connect(ctx)
+		l.conn, err = extraconn.Connect(ctx, o.pool)
 		return err
 	})
 	if err != nil {

@@ -25,7 +25,6 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -34,6 +33,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/store"
@@ -101,6 +101,9 @@ func optionsOf(given []Options) (Options, error) {
 
 // Open returns a store that uses your pool, and never closes it. It returns an error if Waybill's tables are missing or
 // in a format that it can't use, so run [Migrate] first.
+//
+// The pool has to come from pgxpool.New or pgxpool.NewWithConfig, because Waybill can't copy the settings of one from
+// pgxpool.New2. The transactions in which you fire events can come from any pool.
 func Open(ctx context.Context, pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Store, error) {
 	s, err := newStore(pool, reg, opts...)
 	if err == nil {
@@ -158,8 +161,8 @@ func newStore(pool *pgxpool.Pool, reg *waybill.Registry, opts ...Options) (*Stor
 	if err != nil {
 		return nil, err
 	}
-	if pool == nil {
-		return nil, errors.New("the pool is nil")
+	if err := extraconn.Check(pool); err != nil {
+		return nil, err
 	}
 	if err := rows.CheckRegistry(reg); err != nil {
 		return nil, err

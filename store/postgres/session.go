@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -32,7 +33,7 @@ func (o *operations) HoldSession(ctx context.Context, held func(port.Session)) e
 	}
 	var conn *pgx.Conn
 	err := o.within(ctx, func(ctx context.Context) (err error) {
-		conn, err = o.connect(ctx)
+		conn, err = extraconn.Connect(ctx, o.pool)
 		return err
 	})
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 )
 
 const (
@@ -165,7 +165,7 @@ func join(k key) (*spare, error) {
 	mu.Lock()
 	defer mu.Unlock()
 	if spares[k] == nil {
-		single, err := Single(k.pool)
+		single, err := extraconn.Single(k.pool)
 		if err != nil {
 			return nil, err
 		}
@@ -202,22 +202,6 @@ func (s *spare) removeIfUnused(k key) bool {
 	}
 	delete(spares, k)
 	return true
-}
-
-// Single returns a new pool for one connection like those of a pool.
-func Single(pool *pgxpool.Pool) (*pgxpool.Pool, error) {
-	config := pool.Config()
-	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
-	afterConnect := config.AfterConnect
-	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
-		if afterConnect != nil {
-			if err := afterConnect(ctx, conn); err != nil {
-				return err
-			}
-		}
-		return conn.Ping(ctx) // a full pooler accepts the login, and holds the first statement
-	}
-	return pgxpool.NewWithConfig(context.Background(), config)
 }
 
 func recordWait(pool *pgxpool.Pool, waited bool) {
