@@ -3,7 +3,9 @@
 package matrix
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -20,10 +22,11 @@ func TestSuites(t *testing.T) {
 	for _, suite := range []struct {
 		name     string
 		packages []string
-		start    func(*testing.T) // the queue's server
+		start    func(*testing.T) // the queue's server, or other preparations
 		tested   []string
 	}{
 		{"postgres-13", []string{oldestPostgres}, nil, onPostgres},
+		{"postgres-13-released", []string{oldestPostgres}, useReleasedModules, onPostgres},
 		{"postgres-newest", []string{newestPostgres}, nil, onPostgres},
 		{"redis-6.2", []string{oldestRedis, oldestPostgres}, shareRedis, onRedis},
 		{"redis-newest", []string{newestRedis, newestPostgres}, shareRedis, onRedis},
@@ -58,6 +61,13 @@ func startPostgres(t *testing.T) *services.Server {
 	server.Stop()
 	server.Start()
 	return server
+}
+
+// useReleasedModules selects the dependencies of the released programs. Their pgx isn't tested on old servers by its authors.
+func useReleasedModules(t *testing.T) {
+	file, err := filepath.Abs("../../../cmd/newest.mod")
+	must(t, err)
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -modfile="+file)
 }
 
 func shareRedis(t *testing.T) { t.Setenv("WAYBILL_TEST_REDIS", services.OwnRedis(t).URL) }
