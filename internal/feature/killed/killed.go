@@ -167,6 +167,7 @@ func (w *Watcher) endLeases(ctx context.Context, ended port.Ended) error {
 			continue
 		}
 		switch {
+		case ended.KeptFor > 0 && ended.Now.Sub(p.SeenAt) > ended.KeptFor: // it may only be cut off
 		case p.Kind == "worker":
 			err = w.endLeasesOf(ctx, p, waybill.Running, ended.Now)
 		case p.Queue.InMemory: // the messages of any other relay are still in its queue

@@ -24,19 +24,20 @@ type testBundle struct {
 	port.Driver
 	store store.Store
 
-	mu     sync.Mutex
-	free   []int64
-	server string
-	delay  time.Duration // of each check
-	err    error
-	checks int
-	isIdle bool
+	mu      sync.Mutex
+	free    []int64
+	server  string
+	delay   time.Duration // of each check
+	err     error
+	checks  int
+	keptFor time.Duration
+	isIdle  bool
 }
 
 func (b *testBundle) EndedSessions(ctx context.Context, sessions []int64) (port.Ended, error) {
 	b.mu.Lock()
 	isHeld := func(session int64) bool { return !slices.Contains(b.free, session) }
-	ended := port.Ended{Server: b.server, Sessions: slices.DeleteFunc(slices.Clone(sessions), isHeld)}
+	ended := port.Ended{Server: b.server, KeptFor: b.keptFor, Sessions: slices.DeleteFunc(slices.Clone(sessions), isHeld)}
 	delay, err := b.delay, b.err
 	b.checks++
 	b.mu.Unlock()
@@ -142,6 +143,20 @@ func TestAKillEndsTheLeaseAfterFourChecks(t *testing.T) {
 	})
 }
 
+func TestAKillCountsWhileNoKeepaliveCanHaveEndedTheLock(t *testing.T) {
+	t.Parallel()
+	for keptFor, silence := range map[time.Duration]time.Duration{0: 100 * time.Second, 30 * time.Second: 20 * time.Second} {
+		bubble.Run(t, keptFor.String(), func(t *testing.T) {
+			b := setup(t)
+			b.set(func() { b.keptFor = keptFor })
+			time.Sleep(silence)
+			b.endLock(1)
+			time.Sleep(5 * time.Second)
+			b.wantExpired(1)
+		})
+	}
+}
+
 func TestInDoubtTheLeaseStays(t *testing.T) {
 	t.Parallel()
 	withdraw := func(b *testBundle) { b.beat("victim", "worker", store.QueueState{}) }
@@ -179,6 +194,11 @@ func TestInDoubtTheLeaseStays(t *testing.T) {
 		},
 		"the worker has been cut off for long": func(b *testBundle) {
 			time.Sleep(heartbeat.LongestSilence)
+			b.endLock(1)
+		},
+		"the server's keepalive drops a worker that is cut off": func(b *testBundle) {
+			b.set(func() { b.keptFor = 30 * time.Second })
+			time.Sleep(30 * time.Second)
 			b.endLock(1)
 		},
 		"the database is slow": interrupted(func(b *testBundle) { b.delay = time.Second }, func(b *testBundle) { b.delay = 0 }),

@@ -127,6 +127,9 @@ type Ended struct {
 	Now      time.Time // by the database's clock
 	Server   string    `dashboard:"show"` // changes with each restart and failover, because these free all locks
 	Sessions []int64
+	// KeptFor is how long the server can be trusted to keep the lock of a process that is cut off. It is 0 if the store
+	// has made sure that the lock outlasts such a cut.
+	KeptFor time.Duration
 }
 
 // TxFunc is what runs in a transaction.
