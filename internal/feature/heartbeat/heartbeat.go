@@ -124,6 +124,9 @@ type writer struct {
 	failing bool
 	named   int64 // the session that the rows may name
 	namedAt time.Time
+
+	worksSince      time.Time // the first heartbeat since the last one that failed
+	hasWarnedOfLock bool
 }
 
 var writers perstore.Values[*writer]
@@ -200,6 +203,12 @@ func (w *writer) beat(ctx context.Context, compare bool) {
 	err := w.write(ctx, heartbeats, compare)
 	if err != nil && !w.failing && ctx.Err() == nil {
 		heartbeats[0].log.Warn("heartbeat failed, the status of this process may be out of date", "error", err)
+	}
+	if err == nil && ctx.Err() == nil {
+		if w.failing || w.worksSince.IsZero() {
+			w.worksSince = time.Now()
+		}
+		w.warnOfMissingLock(heartbeats[0].log)
 	}
 	w.failing = err != nil
 }

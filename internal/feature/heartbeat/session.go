@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"runtime"
 	"slices"
 	"time"
@@ -21,13 +22,16 @@ import (
 const withdrawAgain = 250 * time.Millisecond
 
 // LongestSilence is how long after its last heartbeat a process can still count as killed. It is far below the hour for
-// which the server keeps the connection of a process that is cut off.
+// which PostgreSQL keeps the connection of a process that is cut off. Other stores can lower it with port.Ended.KeptFor.
 const LongestSilence = 2 * time.Minute
 
-// session is a lock that the process holds.
+// session is a lock that the process holds, or the reason why it doesn't have one.
 type session struct {
 	port.Session
 	end context.CancelFunc
+
+	err     error // of the last try to take a lock
+	triedAt time.Time
 }
 
 // IsOwn reports whether this process writes the row with that id.
@@ -58,14 +62,17 @@ func (w *writer) keepSession(ctx context.Context) {
 				s.Server, s.Doubt = "", "only on Linux do a receiver's commands end with their worker"
 			}
 			pause = time.Second
-			set(session{s, end})
+			set(session{Session: s, end: end})
 		})
 		end()
 		if doubt, isFinal := errors.AsType[port.NoSession](err); isFinal {
 			set(session{Session: port.Session{Doubt: string(doubt)}})
 			return
 		}
-		set(session{})
+		if w.currentSession().Number != 0 {
+			err = nil // it had the lock, and will probably get another
+		}
+		set(session{err: err, triedAt: began})
 		clock.Sleep(ctx, pause-time.Since(began))
 	}
 }
@@ -92,6 +99,18 @@ func (w *writer) explain() {
 				h.log.Info("if this worker is killed, its runs wait for their leases", "reason", doubt)
 			}
 		}
+	}
+}
+
+// warnOfMissingLock logs once that the lock can't be taken although heartbeats work. An outage has its own warning.
+func (w *writer) warnOfMissingLock(log *slog.Logger) {
+	switch s := w.currentSession(); {
+	case s.Number != 0:
+		w.hasWarnedOfLock = false
+	case s.err != nil && s.triedAt.After(w.worksSince) && !w.hasWarnedOfLock:
+		w.hasWarnedOfLock = true
+		log.Warn("cannot take the lock that shows that this process is alive, so after a kill its deliveries wait for their leases",
+			"error", s.err)
 	}
 }
 

@@ -107,3 +107,29 @@ func TestAWorkerSaysOnceWhyAKillWouldGoUnnoticed(t *testing.T) {
 		log.Want(t, 1, "its runs wait for their leases", "a proxy")
 	})
 }
+
+func TestAFailureToTakeTheLockIsLoggedOnceUntilItEnds(t *testing.T) {
+	withWorker(t, "", func(t *testing.T, s *lockingStore, log *logtest.Log, _ func(int64)) {
+		for i := range 2 {
+			s.refuses.Store(true)
+			s.lockLost <- struct{}{}
+			time.Sleep(time.Minute)
+			log.Want(t, i+1, "cannot take the lock", "too many connections")
+			s.refuses.Store(false)
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestAnOutageCausesNoWarningAboutTheLock(t *testing.T) {
+	withWorker(t, "", func(t *testing.T, s *lockingStore, log *logtest.Log, _ func(int64)) {
+		s.refuses.Store(true)
+		s.setDown(true)
+		s.lockLost <- struct{}{}
+		time.Sleep(time.Minute)
+		s.refuses.Store(false)
+		s.setDown(false)
+		time.Sleep(time.Minute)
+		log.Want(t, 0, "cannot take the lock")
+	})
+}
