@@ -27,7 +27,6 @@ func TestAnIdleProcessSendsFewStatements(t *testing.T) {
 		}
 		defer st.Close()
 		pools := st.db.pools
-		pools.steps.SetMaxOpenConns(1) // so the counter of one session has all statements
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
@@ -41,6 +40,8 @@ func TestAnIdleProcessSendsFewStatements(t *testing.T) {
 		}
 
 		time.Sleep(quietAfter + time.Second)
+		// The counter of one session must have all statements. Opening the lock's connection has just resized the pool.
+		pools.steps.SetMaxOpenConns(1)
 		before := sent()
 		const period = 30 * time.Second // longer than idleTime, together with the start
 		time.Sleep(period)
