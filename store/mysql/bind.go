@@ -16,7 +16,8 @@ import (
 
 // Users' data travels as parameters, so that it stays out of SQL traces. Every string is a parameter unless it has the
 // type name. Numbers and names are written into the text, because a statement with parameters costs a second round trip
-// and cannot share one with other statements.
+// and cannot share one with other statements. If a statement has to be prepared anyway, they become parameters too: see
+// request.withParameters.
 //
 // A text can have these parts:
 //
@@ -42,9 +43,10 @@ const argument = "FROM_BASE64(?)"
 
 // request is one statement for the server.
 type request struct {
-	text string
-	args []string
-	each func(scan.Row) error // nil if it returns no rows
+	text   string
+	args   []string
+	places []place              // of all values in the text, including args
+	each   func(scan.Row) error // nil if it returns no rows
 }
 
 func (r request) size() int {
@@ -85,6 +87,7 @@ type binder struct {
 	values   []any
 	text     []byte
 	args     []string
+	places   []place
 	areNames bool // applies to the value that is being written
 	requests []request
 	err      error
@@ -131,9 +134,14 @@ func (b *binder) copy(text string) int {
 	return len(text)
 }
 
+func (b *binder) writePlace(text string, value any) {
+	b.places = append(b.places, place{len(b.text), len(b.text) + len(text), value})
+	b.copy(text)
+}
+
 func (b *binder) endRequest() {
-	b.requests = append(b.requests, request{text: string(b.text), args: b.args})
-	b.text, b.args = b.text[:0], nil
+	b.requests = append(b.requests, request{text: string(b.text), args: b.args, places: b.places})
+	b.text, b.args, b.places = b.text[:0], nil, nil
 }
 
 func (b *binder) valueOf(parameter string) any {
@@ -169,7 +177,7 @@ func (b *binder) writeValue(value any) {
 		b.writeName(string(value))
 	case *string: // the rows of an INSERT all have the same form, or the server would count each mix as a new statement
 		if value == nil {
-			b.copy("FROM_BASE64(NULL)")
+			b.writePlace("FROM_BASE64(NULL)", (*string)(nil))
 		} else {
 			b.writeText(*value)
 		}
@@ -201,13 +209,15 @@ func (b *binder) writeValue(value any) {
 func (b *binder) writeByKind(value reflect.Value) {
 	switch kind := value.Kind(); {
 	case value.CanInt():
-		b.text = strconv.AppendInt(b.text, value.Int(), 10)
+		b.writePlace(strconv.FormatInt(value.Int(), 10), value.Int())
 	case kind == reflect.Bool:
 		b.text = strconv.AppendBool(b.text, value.Bool())
 	case kind == reflect.String:
 		b.writeText(value.String())
 	case kind == reflect.Slice && value.Type().Elem().Kind() == reflect.Uint8:
 		b.writeText(string(value.Bytes()))
+	case value.Interface() == (*int64)(nil), value.Interface() == (*time.Time)(nil):
+		b.writePlace("NULL", (*int64)(nil))
 	case kind == reflect.Pointer && value.IsNil(), kind == reflect.Slice && value.Len() == 0:
 		b.copy("NULL") // IN (NULL) matches nothing
 	case kind == reflect.Pointer:
@@ -229,9 +239,9 @@ func (b *binder) writeText(text string) {
 	case b.areNames:
 		b.writeName(text)
 	case text == "":
-		b.copy("FROM_BASE64(X'')")
+		b.writePlace("FROM_BASE64(X'')", name(""))
 	default:
-		b.copy(argument)
+		b.writePlace(argument, text)
 		b.args = append(b.args, text)
 	}
 }
@@ -241,12 +251,10 @@ func (b *binder) writeName(text string) {
 	// The driver can take a question mark for a parameter.
 	isSpecial := func(c rune) bool { return c < ' ' || c > '~' || c == '\'' || c == '\\' || c == '?' }
 	if text == "" || strings.ContainsFunc(text, isSpecial) {
-		b.copy("_binary X'")
-		b.text = hex.AppendEncode(b.text, []byte(text))
+		b.writePlace("_binary X'"+hex.EncodeToString([]byte(text))+"'", name(text))
 	} else {
-		b.copy("_binary'" + text)
+		b.writePlace("_binary'"+text+"'", name(text))
 	}
-	b.copy("'")
 }
 
 func quoteName(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -57,15 +56,14 @@ func (s session) countTogether(requests []request) int {
 
 // roundTrip returns a result only if no request has rows.
 func (s session) roundTrip(ctx context.Context, requests []request) (sql.Result, error) {
-	whole := request{
-		text: strings.Join(column(requests, func(r request) string { return r.text }), ";\n"),
-		args: slices.Concat(column(requests, func(r request) []string { return r.args })...),
-	}
-	args := column(whole.args, func(arg string) any { return base64.StdEncoding.EncodeToString([]byte(arg)) })
-	exec := func() (sql.Result, error) { return s.on.ExecContext(ctx, whole.text, args...) }
-	query := func() (*sql.Rows, error) { return s.on.QueryContext(ctx, whole.text, args...) }
-	if whole.size() > safeSize {
-		prepared, err := s.prepareLarge(ctx, whole, args)
+	var exec func() (sql.Result, error)
+	var query func() (*sql.Rows, error)
+	if requests[0].size() <= safeSize {
+		text, args := s.join(requests)
+		exec = func() (sql.Result, error) { return s.on.ExecContext(ctx, text, args...) }
+		query = func() (*sql.Rows, error) { return s.on.QueryContext(ctx, text, args...) }
+	} else { // such a request is alone
+		prepared, args, err := s.prepareLarge(ctx, requests[0])
 		if err != nil {
 			return nil, err
 		}
@@ -84,6 +82,17 @@ func (s session) roundTrip(ctx context.Context, requests []request) (sql.Result,
 	}
 	defer results.Close()
 	return nil, readResults(results, queries)
+}
+
+// join returns the text and the parameters of one round trip.
+func (s session) join(requests []request) (text string, args []any) {
+	if len(requests) == 1 && !s.interpolates {
+		return requests[0].withParameters(inBase64)
+	}
+	for _, r := range requests {
+		args = append(args, column(r.args, encodeArgument)...)
+	}
+	return strings.Join(column(requests, func(r request) string { return r.text }), ";\n"), args
 }
 
 // readResults relies on the driver, which skips the results of statements without rows.
@@ -106,29 +115,32 @@ func readResults(results *sql.Rows, queries []request) error {
 }
 
 // prepareLarge refuses a request that the server would answer by closing the connection. It asks the session, because each
-// keeps the limit that the server had at its start. Base64 would take a quarter of that limit, so it replaces args by the
+// keeps the limit that the server had at its start. Base64 would take a quarter of that limit, so it returns the
 // plain values unless the session converts them. It prepares even with interpolateParams, because escaping adds bytes.
-func (s session) prepareLarge(ctx context.Context, r request, args []any) (*sql.Stmt, error) {
+func (s session) prepareLarge(ctx context.Context, r request) (*sql.Stmt, []any, error) {
 	var limit int
 	var converts bool
-	const text = `SELECT @@max_allowed_packet, @@character_set_client <> @@character_set_connection`
-	if err := s.on.QueryRowContext(ctx, text).Scan(&limit, &converts); err != nil {
-		return nil, err
+	const ask = `SELECT @@max_allowed_packet, @@character_set_client <> @@character_set_connection`
+	if err := s.on.QueryRowContext(ctx, ask).Scan(&limit, &converts); err != nil {
+		return nil, nil, err
 	}
 	const headers = 1024 // of the protocol
-	size := headers + len(r.text)
-	if !converts {
-		r.text = strings.ReplaceAll(r.text, argument, "(?)")
-		copy(args, column(r.args, func(arg string) any { return arg }))
+	form := unencoded
+	if converts {
+		form = inBase64
 	}
+	text, args := r.withParameters(form)
+	size := headers + len(text) // each parameter's text is longer than a number in the protocol
 	for _, arg := range args {
-		size += len(arg.(string))
+		data, _ := arg.(string)
+		size += len(data)
 	}
 	if size > limit {
-		return nil, fmt.Errorf("the statement has %d bytes, and the server's max_allowed_packet is %d: "+
+		return nil, nil, fmt.Errorf("the statement has %d bytes, and the server's max_allowed_packet is %d: "+
 			"raise that setting, or keep large data outside of the payload", size, limit)
 	}
-	return s.on.PrepareContext(ctx, r.text)
+	prepared, err := s.on.PrepareContext(ctx, text)
+	return prepared, args, err
 }
 
 // column returns a value of each element.

@@ -77,6 +77,48 @@ func TestUsersDataIsNotInTheTextOfStatements(t *testing.T) {
 	}
 }
 
+// A proxy keeps each text that has been prepared, and resets a connection that has too many.
+func TestPreparedTextsDoNotDependOnValues(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		w := s.watch()
+		var known []string
+		for round, events := range [][]any{
+			{order{}, order{}},
+			{order{Later: time.Hour}, waybill.Event{Name: "order", Payload: []byte("{}"), Headers: map[string]string{"a": "b"}}},
+			{waybill.Event{Name: "order", Payload: []byte("{}"), OccurredAt: time.Now()}, order{Later: time.Minute}},
+		} {
+			s.useSecret(fmt.Sprint("token-", round))
+			tx := s.begin()
+			_, err := s.store.WithTx(waybill.FromSQL(tx)).FireAll(s.ctx, events...)
+			s.fire(tx, waybill.Event{Name: "order", Payload: fmt.Appendf(nil, "%q", strings.Repeat("large", 100_000))})
+			s.must(errors.Join(err, tx.Rollback()))
+			s.must(s.store.Heartbeat(s.ctx, store.Process{ID: "worker", Kind: "worker", Running: round}))
+			time.Sleep(time.Second)
+			if round == 0 {
+				w.set(func() { known = slices.Clone(w.prepared) })
+			}
+		}
+		w.set(func() {
+			for _, text := range w.prepared {
+				if !slices.Contains(known, text) {
+					s.Errorf("a later call has prepared a new text: %s", text)
+				}
+			}
+		})
+	})
+}
+
+func TestAFilterCanHaveMoreIDsThanAStatementHasParameters(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		ids := slices.Repeat(s.fireNow(1, plain), 1<<16)
+		found, err := s.store.Deliveries(s.ctx, store.Filter{Events: ids, Target: "customer", Status: waybill.Pending})
+		s.must(err)
+		s.equal("deliveries", len(found), 1)
+	})
+}
+
 func TestRoundTrips(t *testing.T) {
 	t.Parallel()
 	type plainEvent struct{}

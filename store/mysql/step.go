@@ -156,7 +156,7 @@ func (s *step) queue(statements ...sqldb.Statement) {
 		s.err = errors.Join(s.err, err)
 		for _, r := range requests {
 			if s.db.bound != nil && statement.Text != insertEventsSQL && statement.Text != insertDeliveriesSQL {
-				r.text = s.db.server.Load().ownSettings() + r.text
+				r.prepend(s.db.server.Load().ownSettings())
 			}
 			s.unsent = append(s.unsent, r)
 		}

@@ -20,6 +20,7 @@ import (
 type wire struct {
 	mu                   sync.Mutex
 	texts                []string // of statements, including prepared ones
+	prepared             []string
 	trips                int
 	open, peak, accepted int
 	conns                []*wireConn
@@ -96,7 +97,10 @@ func (c *wireConn) Write(packet []byte) (int, error) {
 			return
 		}
 		switch packet[4] {
-		case query, prepare:
+		case prepare:
+			c.wire.prepared = append(c.wire.prepared, string(packet[5:]))
+			fallthrough
+		case query:
 			c.wire.texts = append(c.wire.texts, string(packet[5:]))
 			if from, to := c.wire.replace[0], c.wire.replace[1]; from != "" {
 				packet = bytes.ReplaceAll(packet, []byte(from), []byte(to))
