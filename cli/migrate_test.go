@@ -18,18 +18,18 @@ func TestMigratePrintsSteps(t *testing.T) {
 		b.store, b.backend = "", ""
 		headings := regexp.MustCompile(`(?m)^-- (?:Waybill, step (\d+)|(River))$`)
 		for args, want := range map[string]string{
-			"":                          "2 3 4 5 6 7 8",
-			"--from 1":                  "2 3 4 5 6 7 8",
-			"--from 2":                  "3 4 5 6 7 8",
-			"--from 8":                  "",
+			"":                          "2 3 4 5 6 7 8 9",
+			"--from 1":                  "2 3 4 5 6 7 8 9",
+			"--from 2":                  "3 4 5 6 7 8 9",
+			"--from 9":                  "",
 			"--step 2":                  "2",
 			"--step river":              "River",
-			"--backend river:":          "River 2 3 4 5 6 7 8",
+			"--backend river:":          "River 2 3 4 5 6 7 8 9",
 			"--backend river: --step 3": "3",
-			"--store sqlite:none.db":    "2 3 4 5 6 7",
-			"--store mysql:":            "2 3",
-			"--store mysql: --from 2":   "3",
-			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6 7 8",
+			"--store sqlite:none.db":    "2 3 4 5 6 7 8",
+			"--store mysql:":            "2 3 4",
+			"--store mysql: --from 2":   "3 4",
+			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6 7 8 9",
 		} {
 			var got []string
 			for _, match := range headings.FindAllStringSubmatch(b.succeeds(strings.Fields("migrate --print "+args)...).out, -1) {
@@ -40,13 +40,13 @@ func TestMigratePrintsSteps(t *testing.T) {
 			}
 		}
 		for args, want := range map[string]string{
-			"--print --from 9": "from 1 to 8", "--print --step 1": "from 2 to 8", "--step 3": "need --print", "--print --status": "exclude",
+			"--print --from 10": "from 1 to 9", "--print --step 1": "from 2 to 9", "--step 3": "need --print", "--print --status": "exclude",
 			"--busy": "need --print", "--print --busy --from 5": "--step 6", "--print --busy --store mysql:": "only for PostgreSQL",
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}
 		for args, needsLocks := range map[string]bool{
-			"--step 3": true, "--step 6": true, "--from 7": true, "--step 7": false, "--from 8": false, "--step river": false,
+			"--step 3": true, "--step 6": true, "--step 8": true, "--from 8": true, "--step 7": false, "--from 9": false, "--step river": false,
 		} {
 			command := strings.Fields("migrate --print --namespace shop " + args)
 			added, keepsStep := strings.CutSuffix(b.succeeds(append(command, "--busy")...).out, b.succeeds(command...).out)
@@ -61,7 +61,7 @@ func TestMigrateStatus(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 7, and are up to date") {
+		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 8, and are up to date") {
 			t.Errorf("after a migration: %s", out)
 		}
 		path := filepath.Join(b.folder, "other.db")

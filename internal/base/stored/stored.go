@@ -21,6 +21,7 @@
 //	history.answer          ReplacedAnswer                         a newer delivery has replaced this one
 //	history.answer          DeletedAnswer                          an operator has deleted the task
 //	history.error           contains Unreceived                    no receiver got the delivery's failure event
+//	history.error           begins with Expired                    the delivery has expired
 //	incoming.retry_at       not before due_at, without an error    only older relays wait for that time
 //	pause.lane              a CommandKind                          a schedule is paused, or is to run now
 //	process.digest          see heartbeat.Digest                   the declarations of a process
@@ -96,6 +97,10 @@ const (
 // Unreceived is in the error of a failed delivery, before the reason. Operators can search for it. It only stands for
 // the fact where history.failure_unreceived is null, because release 0.8.0 doesn't know that column.
 const Unreceived = "no receiver got the failure event"
+
+// Expired begins the error of an expired delivery. It only stands for the fact where history.has_expired is null,
+// because release 0.9.0 doesn't know that column.
+const Expired = "expired: it did not succeed within "
 
 // ResumeRequest returns the id in the TaskLabel of an ActionEvent that asks the relays of a lane to end one
 // pause of their queue in Redis.

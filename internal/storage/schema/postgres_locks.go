@@ -9,8 +9,8 @@ import (
 // LongTransaction is the age at which a migration no longer expects a transaction to end soon.
 const LongTransaction = 5 * time.Second
 
-// Steps 3, 6 and 8 wait at most 0.2 s for each lock, so they never get their locks while longer transactions overlap.
-// Step 8 also locks its tables in the opposite order to most acks. The steps can't change, so this statement runs
+// Steps 3, 6, 8 and 9 wait at most 0.2 s for each lock, so they never get their locks while longer transactions overlap.
+// The last two also lock their tables in the opposite order to most acks. Steps can't change, so this statement runs
 // before them in the same transaction and takes their locks, with longer waits and in several orders.
 //
 // A longer wait must not make PostgreSQL end the application's transaction for a deadlock. A session looks for one only
@@ -125,6 +125,7 @@ func lockOrders(format int) [][]string {
 		incoming = "incoming IN ACCESS EXCLUSIVE"
 		delivery = "delivery IN ACCESS EXCLUSIVE"
 		history  = "history IN ACCESS EXCLUSIVE"
+		tally    = "tally IN ACCESS EXCLUSIVE"
 		batches  = "batch IN ACCESS EXCLUSIVE,batch_member IN ACCESS EXCLUSIVE"
 	)
 	switch format {
@@ -140,6 +141,8 @@ func lockOrders(format int) [][]string {
 			{firing, delivery, history, batches},
 			{batches, delivery, history},
 		}
+	case 9:
+		return [][]string{{firing, history, delivery, tally}, {firing, delivery, history, tally}, {tally, history, delivery}}
 	}
 	return nil
 }

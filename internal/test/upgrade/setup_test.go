@@ -196,6 +196,7 @@ var oldColumns = map[string]string{
 		"taken_at, last_error, unique_key_1, unique_key_2",
 	"history": "id, delivery_id, " + deliveryColumns + ", outcome, enqueued_at, taken_at, ended_at, answer, error, " +
 		"unique_key_1, unique_key_2, retried_at",
+	"tally": "minute, receiver, succeeded, failed, retried, expired, owed, bytes",
 }
 
 func (b *testBundle) allRows() (all [][]string) {

@@ -1,0 +1,16 @@
+-- Further columns for the outcomes of deliveries.
+-- Each statement names its algorithm, so that the server returns an error rather than copying a table.
+-- Each statement commits alone, and the last one marks the step as complete.
+
+-- Set if the delivery ended because of ExpiresAfter. Release 0.9.0 only says so in the error.
+ALTER TABLE waybill_history ADD COLUMN has_expired BOOL, ALGORITHM = INSTANT;
+-- Deliveries that ended for that reason. The older column expired is about leases.
+ALTER TABLE waybill_tally ADD COLUMN expired_deliveries BIGINT NOT NULL DEFAULT 0, ALGORITHM = INSTANT;
+-- Deliveries whose run ended in a cancellation.
+ALTER TABLE waybill_tally ADD COLUMN cancelled BIGINT NOT NULL DEFAULT 0, ALGORITHM = INSTANT;
+-- Deliveries that were cancelled or replaced while they waited, between the sample of this minute and the next.
+ALTER TABLE waybill_tally ADD COLUMN withdrawn BIGINT NOT NULL DEFAULT 0, ALGORITHM = INSTANT;
+-- Only without a receiver: the newest row of the history at the sample of this minute.
+ALTER TABLE waybill_tally ADD COLUMN history_id BIGINT, ALGORITHM = INSTANT;
+
+INSERT IGNORE INTO waybill_version VALUES (4);

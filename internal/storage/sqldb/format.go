@@ -1,0 +1,27 @@
+package sqldb
+
+import "github.com/waybill-go/waybill/internal/base/stored"
+
+// Format9 is the name to pass to Tables.Knows and Tables.Has for any column of PostgreSQL's format 9, which is format 8
+// in SQLite and 4 in MySQL. A store only reports a format once its migration is complete.
+const Format9 = "history.has_expired"
+
+// IfFormat9 returns the SQL for tables that have that format, or else the SQL for older ones.
+func IfFormat9(db Tables, current, older string) string {
+	if db.Knows(Format9) {
+		return current
+	}
+	return older
+}
+
+// HasExpired returns the condition for a row of the history that records an expiry.
+func HasExpired(db Tables) string {
+	// An operator's cancel copies the last error, but doesn't set enqueued_at.
+	const byError = `(outcome IN ('cancelled', 'failed') AND enqueued_at IS NOT NULL AND error LIKE '` + stored.Expired + `%')`
+	return IfFormat9(db, `COALESCE(has_expired, `+byError+`)`, byError)
+}
+
+// CancelledSums returns the sums of the three columns in which table tally counts cancelled deliveries.
+func CancelledSums(db Tables) string {
+	return IfFormat9(db, `sum(expired_deliveries), sum(cancelled), sum(withdrawn)`, `0, 0, 0`)
+}
