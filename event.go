@@ -78,6 +78,9 @@ type Envelope struct {
 	// DueAt delays the event's deliveries until that time, even in a replay. It overrides each receiver's
 	// [Options.Delay], but a later [Target.DueAt] still applies. A time in the past means now.
 	DueAt time.Time
+	// WaitingSince is for an event that you pass on from another table or queue, and says when it was put there. For
+	// receivers with [Options.ExpiresAfter], the delay and the expiry then count from that time. Defaults to now.
+	WaitingSince time.Time
 }
 
 // ErrDuplicate is returned by Fire if an earlier event has the same [Envelope.DedupeKey], or if an unfinished delivery

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -266,7 +267,11 @@ func (s *step) deliveryRow(p newDelivery) []any {
 	if !p.DueAt.IsZero() {
 		dueAt, p.Delay = p.DueAt.UnixMicro(), 0
 	}
-	due := expression{`GREATEST(%s, %s)`, []any{s.db.fromNow(p.Delay), dueAt}}
+	afterWait := int64(math.MaxInt64)
+	if !p.WaitingSince.IsZero() {
+		afterWait = p.WaitingSince.Add(p.Delay).UnixMicro()
+	}
+	due := expression{`GREATEST(LEAST(%s, %s), %s)`, []any{s.db.fromNow(p.Delay), afterWait, dueAt}}
 	availableAt := expression{`IF(%s, %s, %s)`, []any{p.key, p.key, due}}
 	keys := uniqueKeysOf(p.PlannedDelivery)
 	return []any{

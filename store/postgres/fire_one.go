@@ -70,7 +70,7 @@ var (
 
 // oneEventSQL returns false if the batch needs the general statement.
 func (f *firedEvents) oneEventSQL() (texts guarded, ok bool) {
-	if len(f.plans) > 1 || (f.hasUniqueKeys() && f.newKey() == "") {
+	if len(f.plans) > 1 || (f.hasUniqueKeys() && f.newKey() == "") || slices.ContainsFunc(f.deliveries, plannedRow.hasWaited) {
 		return nil, false
 	}
 	if slices.ContainsFunc(f.deliveries, func(d plannedRow) bool { return d.Receiver == orderedReceiver }) {

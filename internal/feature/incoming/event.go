@@ -38,6 +38,7 @@ func rowOf(given RawRow) (validRow, error) {
 		CorrelationID: given.CorrelationID,
 	}
 	envelope := waybill.Envelope{Event: event, DedupeKey: given.DedupeKey, DueAt: dueAt}
+	envelope.WaitingSince, _ = TimeOf("inserted_at", given.InsertedAt) // an ORM can write its zero value there
 	return validRow{given.ID, envelope}, errors.Join(versionErr, headersErr, timeErr, dueErr)
 }
 

@@ -32,7 +32,7 @@ const TooLarge = "the row has %d bytes, and the limit is 16 MiB: store the data 
 type RawRow struct {
 	ID int64
 
-	Name, Version, Headers, DedupeKey, CorrelationID, OccurredAt, DueAt string
+	Name, Version, Headers, DedupeKey, CorrelationID, OccurredAt, DueAt, InsertedAt string
 
 	Payload []byte // not a string, which would cost two more copies
 

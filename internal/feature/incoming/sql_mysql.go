@@ -81,7 +81,7 @@ SELECT id FROM (
 	}.Read(`id, ` + bytes(`name`) + bytes(`payload`) + `version, ` + bytes(`headers`) + bytes(`dedupe_key`) +
 		bytes(`correlation_id`) + `
        IF(length(occurred_at) > 0, CAST(occurred_at AS BINARY), CAST(inserted_at * 0.000001 AS BINARY)),
-       CAST(due_at AS BINARY),
+       CAST(due_at AS BINARY), CAST(inserted_at * 0.000001 AS BINARY),
        CASE WHEN length(dedupe_key) BETWEEN 1 AND 255 THEN (
        SELECT 1 FROM waybill_event AS e FORCE INDEX (by_dedupe_key)
         WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) END IS NOT NULL, ` + mysqlSize)

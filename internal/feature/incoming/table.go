@@ -119,7 +119,7 @@ func (t Table) readBatch(batch *RawBatch, request Request) sqldb.Statement {
 	read := func(r scan.Row, e *RawRow) error {
 		return r.Scan(&e.ID, rawText{&e.Name}, &e.Payload, rawText{&e.Version}, rawText{&e.Headers},
 			rawText{&e.DedupeKey}, rawText{&e.CorrelationID}, rawText{&e.OccurredAt}, rawText{&e.DueAt},
-			&e.Duplicate, &e.Size)
+			rawText{&e.InsertedAt}, &e.Duplicate, &e.Size)
 	}
 	args := named.Args{"except": idList(request.Except), "limit": request.Limit, "bytes": maxBatchSize, "largest": MaxSize}
 	sql := sqlOf(t.db)

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -205,7 +206,7 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 			if port.Of(in).HasOneWriter() {
 				firing.Deadline = time.Now().Add(relayed.WriteLockFor)
 			}
-			err = fireIn(relayed.With(ctx, firing), tx, in, event, s.at)
+			err = fireIn(relayed.With(ctx, firing), tx, in, event, s.at, e.waitingSince(s))
 			if errors.Is(err, waybill.ErrDuplicate) {
 				duplicate, err = err, nil // another try would not help
 				s.row.Run.Omitted = "a key of its event is in use"
@@ -237,11 +238,22 @@ func (e *entry) apply(ctx context.Context, s step) (written bool, err error) {
 	return true, nil
 }
 
-func fireIn(ctx context.Context, tx any, in store.Store, event any, at time.Time) error {
+// waitingSince returns the time from which an expiry counts, or zero for now. An operator's request doesn't expire while
+// it waits for a relay, and a jump of a test's clock is not an outage.
+func (e *entry) waitingSince(s step) time.Time {
+	if s.run || e.now != nil {
+		return time.Time{}
+	}
+	return s.at
+}
+
+func fireIn(ctx context.Context, tx any, in store.Store, event any, at, waitingSince time.Time) error {
 	if firer, ok := event.(Firer); ok {
 		return firer.Fire(ctx, port.TxOf(tx))
 	}
-	_, err := in.FireAll(ctx, occurred(event, at))
+	envelope := occurred(event, at)
+	envelope.WaitingSince = cmp.Or(envelope.WaitingSince, waitingSince)
+	_, err := in.FireAll(ctx, envelope)
 	return err
 }
 

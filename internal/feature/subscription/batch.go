@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -185,10 +186,20 @@ func (b *Batch) plan(
 		return nil, b.fail(p, err, noPatience)
 	}
 	for _, planned := range plan.Deliveries {
-		planned.DueAt = b.replay.DueAt(event, planned)
+		planned.DueAt = b.dueAt(p, *event, planned)
 		rows = append(rows, b.rowOf(p, planned))
 	}
 	return rows, failedPlaceholder{}
+}
+
+// dueAt counts the delay of work that can expire from the placeholder's time, which is earlier than the event's if that
+// was fired late. With Latest, a delay that isn't over stays whole, as it does in Fire.
+func (b *Batch) dueAt(p owedPlaceholder, event waybill.Event, planned waybill.PlannedDelivery) time.Time {
+	stillGathers := b.rules.Latest && p.now.Sub(p.delivery.DueAt) < planned.Delay
+	if b.replay.Receiver.ExpiresAfter > 0 && !stillGathers {
+		event.RecordedAt = clock.Earliest(event.RecordedAt, p.delivery.DueAt)
+	}
+	return b.replay.DueAt(&event, planned)
 }
 
 // call calls the receiver's key or targets function.
@@ -211,6 +222,9 @@ func (b *Batch) call(ctx context.Context, tables Reader, event *waybill.Event) (
 // other placeholders, because an older event can commit late, and a receiver that reads the state needs its run.
 func (b *Batch) rowOf(p owedPlaceholder, planned waybill.PlannedDelivery) Delivery {
 	planned.Receiver = b.replay.Receiver.Key
+	if b.replay.Receiver.ExpiresAfter > 0 {
+		planned.WaitingSince = p.delivery.DueAt
+	}
 	ordinary := !b.rules.Holds(false, p.late || p.attempts > 0) // the store knows whether the row is delayed
 	return Delivery{PlannedDelivery: planned, Event: p.event, Ordinary: ordinary, placeholder: p}
 }

@@ -57,7 +57,7 @@ func (s *Subscribers) Placeholders(
 			continue
 		}
 		declared := reg.Receiver(row.receiver)
-		forAll := waybill.PlannedDelivery{MaxAttempts: placeholderAttempts}
+		forAll := waybill.PlannedDelivery{MaxAttempts: placeholderAttempts, WaitingSince: plan.WaitingSince}
 		deliveries := []waybill.PlannedDelivery{forAll}
 		switch isDeclared := receives(declared, plan.Event.Name); {
 		case onBehalf && (!isDeclared || declared.Subscribe):

@@ -62,7 +62,7 @@ type Writer interface {
 	Insert(ctx context.Context, rows []Delivery) error
 }
 
-// Delivery is a row that replaces a placeholder. It is due at the later of DueAt and now.
+// Delivery is a row that replaces a placeholder. Its DueAt includes any delay.
 type Delivery struct {
 	waybill.PlannedDelivery
 	Event int64
