@@ -19,7 +19,7 @@ import (
 func (r *Relay) claim(ctx context.Context, from store.Store, room int) (rows []store.Claimed, err error) {
 	request := store.ClaimRequest{
 		Relay: r.id, Receivers: r.lane.receivers, Limit: room, Lease: r.lease, Slots: r.slots(),
-		Again: r.lane.again.add,
+		Again: r.lane.again.add, MinTimeLeft: r.expiry.minTimeLeft(),
 	}
 	r.lane.again = nextClaim{}
 	r.lane.newLimits = false
@@ -47,7 +47,15 @@ func (r *Relay) claim(ctx context.Context, from store.Store, room int) (rows []s
 		r.lane.lookExpired = false
 	}
 	request.Limit -= len(rows)
+	if extra := r.lane.extra.receivers; extra != nil {
+		request.Receivers = slices.DeleteFunc(slices.Clone(request.Receivers), func(key string) bool {
+			return !slices.Contains(extra, key)
+		})
+		r.lane.again.add(0) // for the others
+	}
 	err = claim(request)
+	r.lane.extra = r.lane.extra.after(rows)
+	r.expiry.follow(rows)
 	return rows, err
 }
 
@@ -130,11 +138,14 @@ func (r *Relay) failed(row store.Claimed, ack *record.Write) {
 		r.log.Error("could not mark the deliveries that crash workers as failed",
 			"delivery_id", row.DeliveryID, "error", ack.Err)
 	}
-	if ack.Err != nil || ack.Lost || ack.Status == waybill.Cancelled {
+	if ack.Err != nil || ack.Lost {
+		return
+	}
+	r.tally.Add(record.Tally(row.Receiver, ack.Ack))
+	if ack.Status == waybill.Cancelled {
 		return
 	}
 	r.log.Error("delivery failed for good", "delivery_id", row.DeliveryID, "receiver", row.Receiver, "error", ack.Error)
-	r.tally.Add(record.Tally(row.Receiver, ack.Ack))
 	if r.config.Hooks.Failed != nil {
 		r.config.Hooks.Failed(r.config.Lane, row)
 	}

@@ -29,6 +29,7 @@ type laneState struct {
 	dueAt       time.Time // until then, claims would find no due row
 	lastRead    time.Time
 	again       nextClaim
+	extra       extraClaim
 	newLimits   bool     // see store.Lane
 	receivers   []string // that are not paused
 	pause       *store.Pause

@@ -10,6 +10,7 @@
 // To follow a delivery through the source, start with lane.go, which reads what is due and what is paused. window.go
 // decides how many messages may wait in the queue, and claim.go and enqueue.go send them. If the queue is in the
 // store's database, transaction.go does both in one transaction. wait.go decides when to poll again.
+// expiry.go keeps expired deliveries out of the queue.
 //
 // processes.go reports the relay in the process table, and reads what the workers have reported. services.go starts
 // the background work, such as firing schedules and deleting old events.
@@ -54,7 +55,8 @@ type Config struct {
 	// Poll is the longest time between two looks at the database. Defaults to 1s.
 	Poll time.Duration
 	// MaxWait is how long a message should wait in the queue at most. The rest of the
-	// backlog waits in the database. Defaults to 10s, or a quarter of the queue lease.
+	// backlog waits in the database. Defaults to 10s, or a quarter of the queue lease. If a receiver
+	// has both a Flow and ExpiresAfter, the default is at most a tenth of that time, down to 2s.
 	MaxWait time.Duration
 	// NoWindow puts all due rows into the queue at once. A lost message then waits for its lease.
 	NoWindow bool
@@ -89,7 +91,8 @@ type Hooks struct {
 	Released  func(lane string, rows int)
 	Failed    func(lane string, row store.Claimed) // it lost too many runs; with a failure event, calls can overlap
 	Windowed  func(lane string, queue store.QueueState)
-	Listening func(lane string, err error) // err is why the relay only polls
+	Listening func(lane string, err error)         // err is why the relay only polls
+	Expired   func(lane string, row store.Claimed) // it was cancelled, and no worker will see it
 }
 
 // Relay serves one lane.
@@ -109,6 +112,7 @@ type Relay struct {
 	window        *window.Window // nil outside Run, and for a queue that limits its room itself
 	full          fullQueue
 	joint         jointState
+	expiry        expiry
 	queueDown     bool
 	queueFailedAt time.Time
 	depthAt       time.Time      // when to ask the queue for its depth again after an error
@@ -184,6 +188,7 @@ func New(config Config) (*Relay, error) {
 		id:        id,
 		lease:     lane.QueueLease,
 		log:       config.Logger.With("relay", id, "lane", config.Lane),
+		expiry:    newExpiry(info.Registry, config.Lane),
 		rejected:  map[int64]int{},
 		recent:    map[int64]bool{},
 		notified:  clock.NewSignal(),
@@ -306,6 +311,7 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	if err := r.resend(ctx); err != nil {
 		return 0, false, err
 	}
+	r.lookAtFollowed(ctx)
 	room := r.findRoom(limit)
 	if room == 0 || r.idle() {
 		return 0, false, nil
@@ -320,7 +326,7 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	}
 	// A claim that was sent is finished, because its rows have to be released if ctx ends.
 	rows, err := r.claim(context.WithoutCancel(ctx), r.store, room)
-	queued, enqueueErr := r.enqueue(ctx, messagesOf(r.failCrashing(ctx, rows)))
+	queued, enqueueErr := r.enqueue(ctx, messagesOf(r.cancelExpired(ctx, r.failCrashing(ctx, rows))))
 	r.count(queued)
 	return len(rows), len(rows) == room || r.lane.again.now, errors.Join(err, enqueueErr)
 }

@@ -3,9 +3,9 @@ package relay
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/store"
 )
@@ -43,7 +43,7 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 		if rows, err = r.claim(ctx, in, room); err != nil {
 			return err
 		}
-		if healthy := slices.DeleteFunc(slices.Clone(rows), r.crashes); len(healthy) > 0 {
+		if healthy, _ := r.splitOffEnding(rows); len(healthy) > 0 {
 			ctx, cancel := context.WithTimeout(ctx, enqueueTimeout)
 			defer cancel()
 			refused = r.queue.txEnqueuer.EnqueueTx(ctx, tx, r.queue.name, messagesOf(healthy))
@@ -59,13 +59,26 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 		return 0, true, r.databaseError(err)
 	}
 	r.joint.failures = 0
-	healthy := r.failCrashing(ctx, rows)
-	if len(healthy) == 0 {
-		return len(rows), true, nil
+	healthy, ending := r.splitOffEnding(rows)
+	var queued []waybill.Message
+	if len(healthy) > 0 {
+		queued, err = r.sent(ctx, messagesOf(healthy), nil)
 	}
-	queued, err := r.sent(ctx, messagesOf(healthy), nil)
-	r.count(queued)
-	return len(rows), true, err
+	late, lateErr := r.enqueue(ctx, messagesOf(r.cancelExpired(ctx, r.failCrashing(ctx, ending))))
+	r.count(append(queued, late...))
+	return len(rows), true, errors.Join(err, lateErr)
+}
+
+// splitOffEnding separates the rows that the relay ends itself from those that it enqueues.
+func (r *Relay) splitOffEnding(rows []store.Claimed) (healthy, ending []store.Claimed) {
+	for _, row := range rows {
+		if r.crashes(row) || r.expiry.isTooLate(row) {
+			ending = append(ending, row)
+		} else {
+			healthy = append(healthy, row)
+		}
+	}
+	return healthy, ending
 }
 
 // jointFailed delays the next transaction. After the first failure there is no delay,

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -26,7 +27,7 @@ func (r *Relay) newWindow() *window.Window {
 	}
 	return window.New(time.Now(), window.Rules{
 		Lease:     r.lease,
-		MaxWait:   r.config.MaxWait,
+		MaxWait:   cmp.Or(r.config.MaxWait, r.expiry.maxWait(r.lease)),
 		Unordered: r.config.Unordered || r.queue.switcher != nil,
 		Sleeps:    r.queue.mixed,
 	})

@@ -41,6 +41,9 @@ func (a Ack) Outcome() string {
 // IsAttempt reports whether the run counts as an attempt.
 func (a Ack) IsAttempt() bool { return !a.Deferred || a.Counts }
 
+// IsExpiry reports whether the delivery ends without a run, because it has expired.
+func (a Ack) IsExpiry() bool { return a.Status == waybill.Cancelled && !a.IsAttempt() }
+
 // AckResult says what became of an ack.
 type AckResult string
 

@@ -57,4 +57,5 @@ type Attempt struct {
 	Worker     string    `json:"worker,omitempty" dashboard:"show"`
 	Answer     string    `json:"answer,omitempty" dashboard:"hide"`
 	Error      string    `json:"error,omitempty" dashboard:"hide"`
+	Expired    bool      `json:"expired,omitempty"` // it ended without a run, because of Options.ExpiresAfter
 }

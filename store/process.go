@@ -52,6 +52,8 @@ type QueueState struct {
 	Flow bool `json:"flow,omitempty"`
 	// Pauses reports that the relay obeys the pauses of keys and schedules, and runs a schedule on request.
 	Pauses bool `json:"pauses,omitempty"`
+	// Expiry reports that the relay cancels expired deliveries itself. Release 0.9.0 leaves that to the workers.
+	Expiry bool `json:"expiry,omitempty"`
 	// Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
 	Keyed []string `json:"keyed,omitempty" dashboard:"show"`
 	// Unchecked has the events of each receiver that could miss one unnoticed: it has targets, and does not subscribe.

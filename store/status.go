@@ -16,6 +16,13 @@ type Tally struct {
 	Expired   int64     `json:"expired"` // messages that came after their lease had expired in the queue
 	Owed      int64     `json:"owed"`    // deliveries when Sample ran; -1 if it did not
 	Bytes     int64     `json:"bytes,omitempty"`
+
+	// These three count the deliveries that got the status Cancelled. Tables of release 0.9.0 don't keep them.
+
+	ExpiredDeliveries int64 `json:"expired_deliveries,omitempty"` // because of Options.ExpiresAfter
+	Cancelled         int64 `json:"cancelled,omitempty"`          // in a run
+	// Withdrawn were cancelled or replaced while they waited, until the next sample. AddTally ignores it.
+	Withdrawn int64 `json:"withdrawn,omitempty"`
 }
 
 // Route is an event with the receivers that have a delivery of it.

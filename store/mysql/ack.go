@@ -68,7 +68,7 @@ func (s *step) proveRun() error {
 // recordOutcomes returns an empty result for each ack that has no row in held.
 func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.AckResult, error) {
 	results := make([]store.AckResult, len(acks))
-	var attempts, failures [][]any
+	var attempts, failures, expiries [][]any
 	var settled []int64
 	var ended []turns.Ended
 	for i, ack := range acks {
@@ -91,9 +91,12 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.Ack
 			r.starts--
 		}
 		attempt := r.attempt(ack.Outcome(), store.CleanText(ack.Answer), r.now.Add(-ack.Withheld))
-		if ack.Status == waybill.Failed && s.db.Knows("history.failure_event") {
+		switch {
+		case ack.Status == waybill.Failed && s.db.Knows("history.failure_event"):
 			failures = append(failures, append(attempt, sqldb.OrNull(ack.FailureEvent), ack.FailureUnreceived))
-		} else {
+		case ack.IsExpiry() && s.db.Knows(sqldb.Format9):
+			expiries = append(expiries, append(attempt, true))
+		default:
 			attempts = append(attempts, attempt)
 		}
 		if ack.Status == waybill.Pending {
@@ -104,6 +107,7 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.Ack
 	}
 	s.insertAll(recordSQL, attempts)
 	s.insertAll(recordFailuresSQL, failures)
+	s.insertAll(recordExpiriesSQL, expiries)
 	s.delete(deliveries, settled...)
 	return results, s.requestTurns(ended)
 }

@@ -113,7 +113,7 @@ func (s *step) claim(locked []row, request store.ClaimRequest) []store.Claimed {
 }
 
 func (r row) claimed() store.Claimed {
-	return store.Claimed{Message: r.Message, Receiver: r.receiver, LostRuns: r.starts - r.attempts}
+	return store.Claimed{Message: r.Message, Receiver: r.receiver, LostRuns: r.starts - r.attempts, DueAt: r.dueAt}
 }
 
 // lockOldest searches further if other sessions hold some of the oldest rows.

@@ -87,10 +87,12 @@ func (d *database) Matching(ctx context.Context, filter store.Filter) (int, erro
 	return rows.Matching(ctx, d.searching(), `SELECT `+strings.Join(counts, ` + `), &args)
 }
 
-const historySQL = `
+func (d *database) historySQL() string {
+	return `
 SELECT delivery_id, event_id, receiver, target, outcome, attempts,
-       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
+       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error, ` + sqldb.HasExpired(d) + `
   FROM waybill_history`
+}
 
 func (d *database) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
 	where := &rows.Where{}
@@ -106,7 +108,7 @@ func (d *database) History(ctx context.Context, filter store.HistoryFilter) ([]s
 	default:
 		where.AddValue(`id > (SELECT max(id) FROM waybill_history) - %s`, searched)
 	}
-	text := historySQL + ` FORCE INDEX (` + index + `) WHERE ` + where.SQL() + ` ORDER BY id DESC` + limitSQL(filter.Limit)
+	text := d.historySQL() + ` FORCE INDEX (` + index + `) WHERE ` + where.SQL() + ` ORDER BY id DESC` + limitSQL(filter.Limit)
 	return rows.History(ctx, d.searching(), text, where)
 }
 

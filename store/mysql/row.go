@@ -43,11 +43,12 @@ func scanRow(r scan.Row, into *row) error {
 }
 
 // claimColumns are the columns that a claim and a take need. The other fields of their rows stay empty.
-const claimColumns = `id, receiver, attempts, starts, claimed_by, claimed_at, enqueued_at, cancelled_at IS NOT NULL, @now`
+const claimColumns = `id, receiver, attempts, starts, claimed_by, claimed_at, enqueued_at, cancelled_at IS NOT NULL, @now,
+       due_at`
 
 func scanClaim(r scan.Row, into *row) error {
 	err := r.Scan(&into.place, &into.receiver, &into.attempts, &into.starts, &into.ClaimedBy, scan.Time(&into.ClaimedAt),
-		scan.Time(&into.enqueuedAt), &into.interrupted, scan.Time(&into.now))
+		scan.Time(&into.enqueuedAt), &into.interrupted, scan.Time(&into.now), scan.Shown(&into.dueAt))
 	into.DeliveryID = into.place
 	return err
 }
@@ -98,6 +99,7 @@ func nextClaim(now, last time.Time) time.Time { return clock.Latest(now, last.Ad
 const (
 	recordSQL         = intoHistory + ` VALUES @rows`
 	recordFailuresSQL = `INSERT INTO waybill_history (` + attemptColumns + `, failure_event, failure_unreceived) VALUES @rows`
+	recordExpiriesSQL = `INSERT INTO waybill_history (` + attemptColumns + `, has_expired) VALUES @rows`
 	intoHistory       = `INSERT INTO waybill_history (` + attemptColumns + `)`
 	attemptColumns    = `delivery_id, event_id, receiver, target, outcome, attempts, starts, max_attempts, due_at,
        claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error, unique_key_1, unique_key_2, session_id`

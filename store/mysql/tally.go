@@ -23,6 +23,9 @@ INSERT INTO waybill_tally (minute, receiver, succeeded, failed, retried, expired
 VALUES (@minute, @receiver, @succeeded, @failed, @retried, @expired)
     ON DUPLICATE KEY UPDATE succeeded = succeeded + @succeeded, failed = failed + @failed,
        retried = retried + @retried, expired = expired + @expired`
+	addCancelledSQL = `
+UPDATE waybill_tally SET expired_deliveries = expired_deliveries + @deliveries, cancelled = cancelled + @cancelled
+ WHERE minute = @minute AND receiver = @receiver`
 	addSuccessSQL = `
 INSERT INTO waybill_last_success (receiver, minute) VALUES (@receiver, @minute)
     ON DUPLICATE KEY UPDATE minute = GREATEST(minute, @minute)`
@@ -55,6 +58,9 @@ func (s *step) addTally(minute int64, tally store.Tally) {
 		"succeeded": tally.Succeeded, "failed": tally.Failed, "retried": tally.Retried, "expired": tally.Expired,
 	}
 	s.change(addTallySQL, args)
+	if tally.ExpiredDeliveries+tally.Cancelled > 0 && s.db.Knows(sqldb.Format9) {
+		s.change(addCancelledSQL, args, named.Args{"deliveries": tally.ExpiredDeliveries, "cancelled": tally.Cancelled})
+	}
 	if tally.Succeeded > 0 {
 		s.change(addSuccessSQL, args)
 	}
@@ -137,27 +143,31 @@ func (s *step) sample(minute int64) (isFirst bool, err error) {
 }
 
 // A receiver without a count in a minute with a sample owed nothing.
-const (
-	tallyColumns = `
+func talliesSQL(db sqldb.Tables) string {
+	tallyColumns := `
 SELECT t.minute, t.receiver, succeeded, failed, retried, expired,
-       COALESCE(owed, (SELECT 0 FROM waybill_tally AS s WHERE s.minute = t.minute AND s.receiver = ''), -1), COALESCE(bytes, 0)`
-	talliesSQL = tallyColumns + `
+       COALESCE(owed, (SELECT 0 FROM waybill_tally AS s WHERE s.minute = t.minute AND s.receiver = ''), -1), COALESCE(bytes, 0),
+       ` + rows.CancelledColumns(db)
+	return tallyColumns + `
   FROM waybill_tally AS t WHERE minute >= @since
  UNION ALL` + tallyColumns + `
   FROM waybill_last_success AS l STRAIGHT_JOIN waybill_tally AS t ON t.minute = l.minute AND t.receiver = l.receiver
  WHERE l.minute < @since
  ORDER BY 1, 2`
-)
-
-func (d *database) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
-	return rows.Tallies(ctx, d, talliesSQL, since)
 }
 
-const tallyHourSQL = `
-SELECT @begin, receiver, sum(succeeded), sum(failed), sum(retried), sum(expired), 0, 0
+func (d *database) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
+	return rows.Tallies(ctx, d, talliesSQL(d), since)
+}
+
+func tallyHourSQL(db sqldb.Tables) string {
+	return `
+SELECT @begin, receiver, sum(succeeded), sum(failed), sum(retried), sum(expired), 0, 0,
+       ` + sqldb.CancelledSums(db) + `
   FROM waybill_tally WHERE minute >= @begin AND minute < @end AND receiver <> ''
  GROUP BY receiver ORDER BY receiver`
+}
 
 func (d *database) TallyHour(ctx context.Context, begin time.Time) ([]store.Tally, error) {
-	return rows.TallyHour(ctx, d, tallyHourSQL, begin)
+	return rows.TallyHour(ctx, d, tallyHourSQL(d), begin)
 }

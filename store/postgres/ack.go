@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/relayed"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -35,12 +36,7 @@ import (
 //   - It leaves out a row that a cancel has interrupted, unless the run has succeeded: see cancel_run.go.
 func settleSQL(lock rowLock, condition string) string { return settleWithSQL(lock, condition, "", "") }
 
-// settleFailuresSQL is settleSQL that also records what has become of failure events.
-func settleFailuresSQL(lock rowLock, condition string) string {
-	return settleWithSQL(lock, condition, `, failure_event, failure_unreceived`,
-		`, NULLIF((@failure_events::text[])[n], ''), (@unreceived::boolean[])[n]`)
-}
-
+// settleWithSQL is settleSQL with the columns of optionalColumns.
 func settleWithSQL(lock rowLock, condition, moreColumns, moreValues string) string {
 	return `
 WITH settled AS (
@@ -205,13 +201,9 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 	var settled, retried []turns.Ended
 	statements := o.endAbandoned()
 	if len(final) > 0 {
-		settle, args := settleSQL, settleArgs(final)
-		if slices.ContainsFunc(final, isFailure) && o.Knows("history.failure_event") {
-			settle = settleFailuresSQL
-			args["failure_events"] = column(final, func(a store.Ack) string { return a.FailureEvent })
-			args["unreceived"] = column(final, func(a store.Ack) bool { return a.FailureUnreceived })
-		}
-		text := settle(lock, orSucceededSQL(uninterrupted))
+		args := settleArgs(final)
+		columns, values := o.optionalColumns(final, args)
+		text := settleWithSQL(lock, orSucceededSQL(uninterrupted), columns, values)
 		statements = append(statements, query(&settled, turns.ScanEnded, text, args))
 	}
 	if len(retries) > 0 {
@@ -223,6 +215,21 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 		return nil, err
 	}
 	return append(settled, turns.WithPostponements(retried, retries)...), nil
+}
+
+// optionalColumns returns the columns that only some acks need and that older tables lack, and adds their args.
+func (o *operations) optionalColumns(acks []store.Ack, args named.Args) (columns, values string) {
+	if slices.ContainsFunc(acks, isFailure) && o.Knows("history.failure_event") {
+		columns = `, failure_event, failure_unreceived`
+		values = `, NULLIF((@failure_events::text[])[n], ''), (@unreceived::boolean[])[n]`
+		args["failure_events"] = column(acks, func(a store.Ack) string { return a.FailureEvent })
+		args["unreceived"] = column(acks, func(a store.Ack) bool { return a.FailureUnreceived })
+	}
+	if slices.ContainsFunc(acks, store.Ack.IsExpiry) && o.Knows(sqldb.Format9) {
+		columns, values = columns+`, has_expired`, values+`, (@expired::boolean[])[n]`
+		args["expired"] = column(acks, store.Ack.IsExpiry)
+	}
+	return columns, values
 }
 
 func isFailure(ack store.Ack) bool { return ack.Status == waybill.Failed }

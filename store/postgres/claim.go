@@ -70,7 +70,7 @@ UPDATE waybill.delivery
           FOR UPDATE SKIP LOCKED`
 
 	returnClaimedSQL = `
-RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+RETURNING id, claimed_at, receiver, available_at, starts - attempts, due_at`
 )
 
 // claimMergedSQL claims for a few receivers. It differs from claimOneSQL in this:
@@ -208,7 +208,8 @@ type claimedRow struct {
 func scanClaimed(relay string) func(scan.Row, *claimedRow) error {
 	return func(r scan.Row, c *claimedRow) error {
 		c.ClaimedBy = relay
-		return r.Scan(&c.DeliveryID, scan.Time(&c.ClaimedAt), &c.Receiver, scan.Time(&c.availableAt), &c.LostRuns)
+		return r.Scan(&c.DeliveryID, scan.Time(&c.ClaimedAt), &c.Receiver, scan.Time(&c.availableAt), &c.LostRuns,
+			scan.Shown(&c.DueAt))
 	}
 }
 

@@ -28,7 +28,7 @@ UPDATE waybill.delivery
                WHERE id = listed.id AND status || '' = 'pending' AND available_at <= now()
                  FOR UPDATE SKIP LOCKED) AS locked
         LIMIT @limit::integer))
-RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+RETURNING id, claimed_at, receiver, available_at, starts - attempts, due_at`
 
 // allDueSQL reads due rows in the order of the index, receiver after receiver. If they are fewer than @limit, it has
 // found all. For 10 rows of 200 receivers it takes a seventh of the time of mergedSQL.
@@ -96,7 +96,7 @@ UPDATE waybill.delivery
                  AND array_position(@receivers::text[], receiver) IS NOT NULL
                  FOR UPDATE SKIP LOCKED) AS locked
         LIMIT @limit::integer))
-RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+RETURNING id, claimed_at, receiver, available_at, starts - attempts, due_at`
 
 func (c claimer) Expired(request store.ClaimRequest) ([]store.Claimed, error) {
 	expired := named.Args{"receivers": request.Receivers, "max_wait": request.MaxWait, "passed": request.Passed}

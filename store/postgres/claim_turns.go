@@ -291,7 +291,7 @@ UPDATE waybill.delivery
        SELECT ctid FROM waybill.delivery
         WHERE id = ANY(@ids::bigint[]) AND status || '' = 'pending'
           FOR UPDATE SKIP LOCKED))
-RETURNING id, claimed_at, receiver, available_at, starts - attempts`
+RETURNING id, claimed_at, receiver, available_at, starts - attempts, due_at`
 
 const holdSQL = `
 UPDATE waybill.delivery SET available_at = (@keys::timestamptz[])[array_position(@ids::bigint[], id)]

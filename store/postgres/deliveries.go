@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -129,13 +130,13 @@ func (o *operations) History(ctx context.Context, filter store.HistoryFilter) ([
 	if filter.Delivery == 0 && filter.Event == 0 {
 		where.AddValue("id > (SELECT max(id) FROM waybill.history) - %s::bigint", searched)
 	}
-	text := fmt.Sprintf(historySQL, where.SQL(), limitSQL(filter.Limit))
+	text := fmt.Sprintf(historySQL, sqldb.HasExpired(o), where.SQL(), limitSQL(filter.Limit))
 	return rows.History(ctx, o.searching(), text, where)
 }
 
 const historySQL = `
 SELECT delivery_id, event_id, receiver, target, outcome, attempts,
-       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
+       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error, %s
   FROM waybill.history WHERE %s ORDER BY id DESC LIMIT %s`
 
 func (o *operations) Lookup(ctx context.Context, ids []int64) ([]waybill.Row, error) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -21,7 +22,14 @@ func (o *operations) AddTally(ctx context.Context, did []store.Tally) error {
 		"retried":   column(did, func(t store.Tally) int64 { return t.Retried }),
 		"expired":   column(did, func(t store.Tally) int64 { return t.Expired }),
 	})
-	if err := o.send(ctx, add); err != nil {
+	statements := []statement{add}
+	for _, t := range did {
+		if t.ExpiredDeliveries+t.Cancelled > 0 && o.Knows(sqldb.Format9) {
+			args := named.Args{"receiver": t.Receiver, "expired": t.ExpiredDeliveries, "cancelled": t.Cancelled}
+			statements = append(statements, exec(addCancelledSQL, args))
+		}
+	}
+	if err := o.send(ctx, statements...); err != nil {
 		return fmt.Errorf("add the figures of %d receivers: %w", len(did), err)
 	}
 	return nil
@@ -40,6 +48,11 @@ SELECT ` + minuteSQL + `, receiver, sum(succeeded), sum(failed), sum(retried), s
     ON CONFLICT (minute, receiver) DO UPDATE
    SET succeeded = t.succeeded + excluded.succeeded, failed = t.failed + excluded.failed,
        retried = t.retried + excluded.retried, expired = t.expired + excluded.expired`
+
+// addCancelledSQL follows addTallySQL in its transaction.
+const addCancelledSQL = `
+UPDATE waybill.tally SET expired_deliveries = expired_deliveries + @expired::bigint, cancelled = cancelled + @cancelled::bigint
+ WHERE minute = ` + minuteSQL + ` AND receiver = @receiver::text`
 
 func (o *operations) Sample(ctx context.Context) error {
 	if err := o.searching().send(ctx, exec(sampleSQL)); err != nil {
@@ -71,18 +84,21 @@ SELECT ` + minuteSQL + `, receiver, count(*)
     ON CONFLICT (minute, receiver) DO UPDATE SET owed = excluded.owed`
 
 func (o *operations) TallyHour(ctx context.Context, begin time.Time) ([]store.Tally, error) {
-	return rows.TallyHour(ctx, o, tallyHourSQL, begin)
+	return rows.TallyHour(ctx, o, tallyHourSQL(o), begin)
 }
 
-const tallyHourSQL = `
+func tallyHourSQL(db sqldb.Tables) string {
+	return `
 SELECT @begin::timestamptz, receiver,
-       sum(succeeded)::bigint, sum(failed)::bigint, sum(retried)::bigint, sum(expired)::bigint, 0, 0
+       sum(succeeded)::bigint, sum(failed)::bigint, sum(retried)::bigint, sum(expired)::bigint, 0, 0,
+       ` + sqldb.CancelledSums(db) + `
   FROM waybill.tally
  WHERE minute >= @begin::timestamptz AND minute < @end::timestamptz AND receiver <> ''
  GROUP BY receiver ORDER BY receiver`
+}
 
 func (o *operations) Tallies(ctx context.Context, since time.Time) ([]store.Tally, error) {
-	return rows.Tallies(ctx, o, talliesSQL, since)
+	return rows.Tallies(ctx, o, talliesSQL(o), since)
 }
 
 // lastSuccessesSQL finds the newest success of each receiver, by one step in the index for
@@ -98,17 +114,19 @@ WITH RECURSIVE success (minute, receiver) AS (
 
 // talliesSQL returns 0 for a receiver without a count in a minute with a sample, because
 // it owed nothing.
-const talliesSQL = lastSuccessesSQL + `
+func talliesSQL(db sqldb.Tables) string {
+	return lastSuccessesSQL + `
 SELECT t.minute, t.receiver, succeeded, failed, retried, expired,
        COALESCE(owed, CASE WHEN EXISTS (
            SELECT FROM waybill.tally AS sample
             WHERE sample.minute = t.minute AND sample.receiver = '' AND sample.bytes > 0) THEN 0 ELSE -1 END),
-       COALESCE(bytes, 0)
+       COALESCE(bytes, 0), ` + rows.CancelledColumns(db) + `
   FROM (SELECT minute, receiver FROM waybill.tally WHERE minute >= @since::timestamptz
          UNION
         SELECT minute, receiver FROM success) AS wanted
   JOIN waybill.tally AS t USING (minute, receiver)
  ORDER BY t.minute, t.receiver`
+}
 
 // pruneTalliesSQL deletes the minutes that are older than $1 microseconds, except each receiver's newest success.
 const pruneTalliesSQL = lastSuccessesSQL + `

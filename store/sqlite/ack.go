@@ -19,11 +19,11 @@ import (
 const recordSQL = `
 INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts,
        max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at, ended_at, error, answer,
-       unique_key_1, unique_key_2, failure_event, failure_unreceived)
+       unique_key_1, unique_key_2, failure_event, failure_unreceived, has_expired)
 SELECT id, event_id, receiver, target, target_digest, @outcome,
        attempts + (taken_at IS NOT NULL AND @counts), starts - (taken_at IS NOT NULL AND NOT @counts),
        max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at, @now - @withheld, @error, @answer,
-       unique_key_1, unique_key_2, NULLIF(@failure_event, ''), @unreceived
+       unique_key_1, unique_key_2, NULLIF(@failure_event, ''), @unreceived, @expired
   FROM waybill_delivery
  WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
    AND (@outcome = 'succeeded' OR @interrupted = (cancelled_at IS NOT NULL))`
@@ -84,7 +84,7 @@ func (s *step) recordOutcome(ack store.Ack, interrupted bool) (row turns.Ended, 
 	}
 	others := named.Args{
 		"answer": store.CleanText(ack.Answer), "interrupted": interrupted, "withheld": ack.Withheld.Microseconds(),
-		"failure_event": ack.FailureEvent, "unreceived": ack.FailureUnreceived,
+		"failure_event": ack.FailureEvent, "unreceived": ack.FailureUnreceived, "expired": ack.IsExpiry(),
 	}
 	recorded, err := s.changeRow(recordSQL, claim, outcome, others)
 	switch {

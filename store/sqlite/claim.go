@@ -24,7 +24,7 @@ import (
 // dueSQL reads at most @limit entries for each receiver, however many rows are due. It names its index, because the
 // statistics of a small table would make SQLite read the whole table (TestStatementsReadNoWholeTable).
 const dueSQL = `
-SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery INDEXED BY waybill_delivery_due
+SELECT id, claimed_at, receiver, starts - attempts, due_at FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND available_at <= @now AND receiver IN (SELECT value FROM json_each(@receivers))
  ORDER BY available_at, id LIMIT +@limit`
 
@@ -97,5 +97,5 @@ func nextClaim(now int64, last time.Time) time.Time {
 
 // scanClaimed reads a row with the time of its last claim.
 func scanClaimed(r scan.Row, into *store.Claimed) error {
-	return r.Scan(&into.DeliveryID, scan.Time(&into.ClaimedAt), &into.Receiver, &into.LostRuns)
+	return r.Scan(&into.DeliveryID, scan.Time(&into.ClaimedAt), &into.Receiver, &into.LostRuns, scan.Shown(&into.DueAt))
 }

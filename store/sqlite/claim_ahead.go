@@ -19,7 +19,7 @@ SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_due
  ORDER BY available_at, id LIMIT +@limit`
 
 const listedDueSQL = `
-SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery
+SELECT id, claimed_at, receiver, starts - attempts, due_at FROM waybill_delivery
  WHERE id = @id AND status = 'pending' AND available_at <= @now`
 
 func (s *step) dueOfManyReceivers(request store.ClaimRequest) ([]store.Claimed, error) {
@@ -41,7 +41,7 @@ SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  ORDER BY available_at, id LIMIT +@limit`
 
 const listedExpiredSQL = `
-SELECT id, claimed_at, receiver, starts - attempts FROM waybill_delivery
+SELECT id, claimed_at, receiver, starts - attempts, due_at FROM waybill_delivery
  WHERE id = @id AND status = 'claimed' AND lease_expires_at <= @now
    AND (@max_wait = 0 OR taken_at IS NOT NULL OR enqueued_at < @passed OR enqueued_at < @now - @max_wait)`
 

@@ -153,7 +153,7 @@ UPDATE waybill_delivery
    SET status = 'claimed', claimed_by = @relay, claimed_at = max(@now, COALESCE(claimed_at + 1, @now)),
        enqueued_at = @now, taken_at = NULL, lease_expires_at = @now + @lease, available_at = min(available_at, @now)
  WHERE id = @id
-RETURNING id, claimed_at, receiver, starts - attempts`
+RETURNING id, claimed_at, receiver, starts - attempts, due_at`
 
 const holdSQL = `UPDATE waybill_delivery SET available_at = @key WHERE id = @id`
 

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -104,17 +105,19 @@ func (d *database) Matching(ctx context.Context, filter store.Filter) (matching 
 	return matching, nil
 }
 
-const historySQL = `
+func (d *database) historySQL() string {
+	return `
 SELECT delivery_id, event_id, receiver, target, outcome, attempts,
-       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error
+       due_at, enqueued_at, taken_at, ended_at, claimed_by, answer, error, ` + sqldb.HasExpired(d) + `
   FROM waybill_history`
+}
 
 func (d *database) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
 	where := &rows.Where{}
 	where.AddIf(filter.Delivery != 0, `delivery_id = %s`, filter.Delivery)
 	where.AddIf(filter.Event != 0, `event_id = %s`, filter.Event)
 	where.AddIf(filter.Receivers != nil, `receiver`+inListSQL, jsonArray(filter.Receivers))
-	return rows.History(ctx, d, historySQL+filterSQL(where, `id DESC`, filter.Limit), where)
+	return rows.History(ctx, d, d.historySQL()+filterSQL(where, `id DESC`, filter.Limit), where)
 }
 
 // One statement reads both tables, because a row can move between two.

@@ -12,11 +12,12 @@ import (
 )
 
 const addTallySQL = `
-INSERT INTO waybill_tally AS t (minute, receiver, succeeded, failed, retried, expired)
-VALUES (@minute, @receiver, @succeeded, @failed, @retried, @expired)
+INSERT INTO waybill_tally AS t (minute, receiver, succeeded, failed, retried, expired, expired_deliveries, cancelled)
+VALUES (@minute, @receiver, @succeeded, @failed, @retried, @expired, @expired_deliveries, @cancelled)
     ON CONFLICT (minute, receiver) DO UPDATE
    SET succeeded = t.succeeded + excluded.succeeded, failed = t.failed + excluded.failed,
-       retried = t.retried + excluded.retried, expired = t.expired + excluded.expired`
+       retried = t.retried + excluded.retried, expired = t.expired + excluded.expired,
+       expired_deliveries = t.expired_deliveries + excluded.expired_deliveries, cancelled = t.cancelled + excluded.cancelled`
 
 func (d *database) AddTally(ctx context.Context, did []store.Tally) error {
 	if len(did) == 0 {
@@ -31,12 +32,14 @@ func (d *database) AddTally(ctx context.Context, did []store.Tally) error {
 func (s *step) addTally(did []store.Tally) error {
 	for _, tally := range did {
 		_, err := s.change(addTallySQL, named.Args{
-			"minute":    minuteOf(s.now),
-			"receiver":  tally.Receiver,
-			"succeeded": tally.Succeeded,
-			"failed":    tally.Failed,
-			"retried":   tally.Retried,
-			"expired":   tally.Expired,
+			"minute":             minuteOf(s.now),
+			"receiver":           tally.Receiver,
+			"succeeded":          tally.Succeeded,
+			"failed":             tally.Failed,
+			"retried":            tally.Retried,
+			"expired":            tally.Expired,
+			"expired_deliveries": tally.ExpiredDeliveries,
+			"cancelled":          tally.Cancelled,
 		})
 		if err != nil {
 			return fmt.Errorf("receiver %s: %w", tally.Receiver, err)
@@ -107,7 +110,7 @@ const talliesSQL = `
 SELECT minute, receiver, succeeded, failed, retried, expired,
        COALESCE(owed, CASE WHEN EXISTS (
            SELECT * FROM waybill_tally AS s WHERE s.minute = t.minute AND s.receiver = '') THEN 0 ELSE -1 END),
-       COALESCE(bytes, 0)
+       COALESCE(bytes, 0), expired_deliveries, cancelled, withdrawn
   FROM (SELECT minute, receiver FROM waybill_tally WHERE minute >= @since
          UNION
         SELECT * FROM (` + lastSuccessesSQL + `))
@@ -134,6 +137,7 @@ func (d *database) TallyHour(ctx context.Context, begin time.Time) ([]store.Tall
 }
 
 const tallyHourSQL = `
-SELECT @begin, receiver, sum(succeeded), sum(failed), sum(retried), sum(expired), 0, 0
+SELECT @begin, receiver, sum(succeeded), sum(failed), sum(retried), sum(expired), 0, 0,
+       sum(expired_deliveries), sum(cancelled), sum(withdrawn)
   FROM waybill_tally WHERE minute >= @begin AND minute < @end AND receiver <> ''
  GROUP BY receiver ORDER BY receiver`

@@ -21,7 +21,7 @@ var claimCases = []testCase{
 		want.Status, want.ClaimedBy = "claimed", relayID
 		want.ClaimedAt, want.EnqueuedAt, want.LeaseExpiresAt = row.ClaimedAt, row.EnqueuedAt, row.LeaseExpiresAt
 		equal(b, "row", row, want)
-		equal(b, "answer", claimed, []store.Claimed{{Message: row.message(), Receiver: "a"}})
+		equal(b, "answer", claimed, []store.Claimed{{Message: row.message(), Receiver: "a", DueAt: optionalDue(claimed, row)}})
 	}},
 	{"takes the oldest rows first, up to the limit", func(b *testBundle) {
 		b.setup("a", "b")
@@ -248,4 +248,12 @@ func (b *testBundle) withoutClaim() []waybill.Message {
 	rows := b.parcels(1)
 	pending := rows[len(rows)-1].message()
 	return append(messages, pending, waybill.Message{DeliveryID: noSuchRow, ClaimedBy: relayID, ClaimedAt: messages[0].ClaimedAt})
+}
+
+// optionalDue returns the DueAt that the claim of a row has to have, given that a store may leave it out.
+func optionalDue(claimed []store.Claimed, row Row) time.Time {
+	if len(claimed) == 0 || claimed[0].DueAt.IsZero() {
+		return time.Time{}
+	}
+	return row.DueAt
 }

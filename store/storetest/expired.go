@@ -31,7 +31,9 @@ var expiredCases = []testCase{
 		want.ClaimedBy, want.ClaimedAt, want.EnqueuedAt, want.LeaseExpiresAt, want.TakenAt =
 			relayID, row.ClaimedAt, row.EnqueuedAt, row.LeaseExpiresAt, time.Time{}
 		equal(b, "row", row, want)
-		equal(b, "answer", claimed, []store.Claimed{{Message: row.message(), Receiver: "a", LostRuns: 1}})
+		equal(b, "answer", claimed, []store.Claimed{
+			{Message: row.message(), Receiver: "a", LostRuns: 1, DueAt: optionalDue(claimed, row)},
+		})
 	}},
 	{"counts runs that ended without an outcome", func(b *testBundle) {
 		b.setup("a")

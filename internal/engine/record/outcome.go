@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -44,10 +45,16 @@ func (f Failure) Outcome(receiver *waybill.Receiver, d *waybill.Delivery, endedA
 	return ack
 }
 
+// Expiry returns the outcome of a delivery that has expired.
+func Expiry(claim waybill.Message, expiresAfter time.Duration) store.Ack {
+	text := stored.Expired + expiresAfter.String() + " after it became due"
+	return store.Ack{Message: claim, Status: waybill.Cancelled, Deferred: true, Error: text}
+}
+
 // usesAttempt is false for a deferral, until the receiver's GiveUpAfter has passed.
 func usesAttempt(ack store.Ack) bool { return !ack.Deferred || ack.Counts }
 
-// Tally returns what a recorded outcome adds to the counts of its receiver. A deferral and a cancel add nothing.
+// Tally returns what a recorded outcome adds to the counts of its receiver. A deferral adds nothing.
 func Tally(receiver string, ack store.Ack) store.Tally {
 	did := store.Tally{Receiver: receiver}
 	switch {
@@ -55,6 +62,10 @@ func Tally(receiver string, ack store.Ack) store.Tally {
 		did.Succeeded = 1
 	case ack.Status == waybill.Failed:
 		did.Failed = 1
+	case ack.IsExpiry():
+		did.ExpiredDeliveries = 1
+	case ack.Status == waybill.Cancelled:
+		did.Cancelled = 1
 	case ack.Status == waybill.Pending && usesAttempt(ack):
 		did.Retried = 1
 	}

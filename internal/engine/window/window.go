@@ -67,10 +67,13 @@ type sent struct {
 	again     bool          // it was sent again, so its wait does not show the speed of workers
 }
 
+// DefaultMaxWait returns the default of Rules.MaxWait.
+func DefaultMaxWait(lease time.Duration) time.Duration { return min(defaultMaxWait, lease/4) }
+
 // New returns the window of a relay that has sent nothing yet.
 func New(now time.Time, rules Rules) *Window {
 	if rules.MaxWait == 0 {
-		rules.MaxWait = min(defaultMaxWait, rules.Lease/4)
+		rules.MaxWait = DefaultMaxWait(rules.Lease)
 	}
 	return &Window{rules: rules, size: start, lookedAt: now, losses: losses{takenAt: now}}
 }

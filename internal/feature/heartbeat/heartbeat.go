@@ -90,7 +90,7 @@ type heartbeat struct {
 func (h *heartbeat) end(ctx context.Context) {
 	process := h.process()
 	process.Stopped = process.Running == 0
-	if err := h.tally.write(ctx, h.store); err != nil {
+	if err := h.tally.Write(ctx, h.store); err != nil {
 		h.log.Debug("the last counts of the process are lost", "error", err)
 	}
 	if err := h.store.Heartbeat(ctx, process); err != nil {
@@ -257,7 +257,7 @@ func (w *writer) write(ctx context.Context, heartbeats []*heartbeat, compare boo
 	}
 	w.named = session
 	for _, h := range heartbeats {
-		if err := h.tally.write(ctx, w.store); err != nil {
+		if err := h.tally.Write(ctx, w.store); err != nil {
 			return err
 		}
 	}

@@ -31,11 +31,13 @@ func (t *Tally) Add(did store.Tally) {
 	sum.Failed += did.Failed
 	sum.Retried += did.Retried
 	sum.Expired += did.Expired
+	sum.ExpiredDeliveries += did.ExpiredDeliveries
+	sum.Cancelled += did.Cancelled
 	t.did[did.Receiver] = sum
 }
 
-// write adds the counts to the store. It keeps them for the next time if that fails.
-func (t *Tally) write(ctx context.Context, st store.Store) error {
+// Write adds the counts to the store. It keeps them for the next time if that fails.
+func (t *Tally) Write(ctx context.Context, st store.Store) error {
 	t.mu.Lock()
 	did := slices.Collect(maps.Values(t.did))
 	clear(t.did)

@@ -13,7 +13,7 @@ func TestExpiredDeliveriesLeaveTheRateToOthers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onEachStore(t, declare(waybill.Options{Flow: &f, ExpiresAfter: 10 * time.Minute}), func(b *testBundle) {
 				b.fire("a1 a2 a3")
-				b.db.Advance(10*time.Minute - time.Second/2) // they would expire in the queue
+				b.db.Advance(10 * time.Minute)
 				b.fire("a4 a5")
 				b.claims("a1 a2 a3 a4")
 				b.claims("")

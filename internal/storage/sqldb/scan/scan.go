@@ -128,8 +128,12 @@ func Delivery(r Row, d *store.Delivery) error {
 }
 
 func Attempt(r Row, a *store.Attempt) error {
-	return r.Scan(&a.DeliveryID, &a.EventID, &a.Receiver, &a.Target, &a.Outcome, &a.Attempts, shown{&a.DueAt},
-		shown{&a.EnqueuedAt}, shown{&a.TakenAt}, shown{&a.EndedAt}, &a.Worker, &a.Answer, &a.Error)
+	err := r.Scan(&a.DeliveryID, &a.EventID, &a.Receiver, &a.Target, &a.Outcome, &a.Attempts, shown{&a.DueAt},
+		shown{&a.EnqueuedAt}, shown{&a.TakenAt}, shown{&a.EndedAt}, &a.Worker, &a.Answer, &a.Error, &a.Expired)
+	if a.Expired { // a worker may have taken the row, but it didn't run
+		a.TakenAt = time.Time{}
+	}
+	return err
 }
 
 func Count(r Row, c *store.Count) error {
@@ -142,7 +146,8 @@ func ErrorCount(r Row, c *store.ErrorCount) error {
 }
 
 func Tally(r Row, t *store.Tally) error {
-	return r.Scan(shown{&t.Minute}, &t.Receiver, &t.Succeeded, &t.Failed, &t.Retried, &t.Expired, &t.Owed, &t.Bytes)
+	return r.Scan(shown{&t.Minute}, &t.Receiver, &t.Succeeded, &t.Failed, &t.Retried, &t.Expired, &t.Owed, &t.Bytes,
+		&t.ExpiredDeliveries, &t.Cancelled, &t.Withdrawn)
 }
 
 // Pause also reads the time now, to which Left refers.
