@@ -31,7 +31,8 @@ import (
 type Options struct {
 	// Name is a label such as "album 7", which appears in the dashboard and in [Result]. It doesn't have to be unique.
 	Name string
-	// WaitForFailed holds back the completion event until every failed delivery has been retried or dismissed.
+	// WaitForFailed holds back the completion event until every failed delivery has been retried or dismissed. Once all
+	// members have finished, the expired ones become failed too, but they don't fire failure events.
 	WaitForFailed bool
 	// Receivers names the receivers whose deliveries count, as in batch.Only("photo.resize"). The batch neither waits for
 	// other deliveries of its members nor cancels them. Without it every delivery counts, even that of a subscriber that

@@ -86,6 +86,9 @@ func (n *ending) lock(ctx context.Context, due []Batch) (err error) {
 		err = n.readProgress(ctx, n.batches)
 	}
 	n.batches = slices.DeleteFunc(n.batches, func(b Batch) bool { return !b.IsDue() })
+	if err == nil {
+		n.batches, err = n.withoutExpired(ctx, n.batches)
+	}
 	return err
 }
 

@@ -46,6 +46,7 @@ type Ender struct {
 	retryAt map[int64]time.Time // of batches that could not be ended; behind a lock, the time of the first try
 	logged  string              // the error of the last look
 
+	review    review
 	sweeps    map[int64]sweep // of cancelled batches
 	foreignAt time.Time       // when to reconsider the batches that this relay has left to others
 	renamed   map[int64]bool  // the batches that need replaceRenamed
@@ -53,7 +54,10 @@ type Ender struct {
 
 // NewEnder does not connect.
 func NewEnder(st store.Store, log *slog.Logger) *Ender {
-	return &Ender{store: st, log: log, retryAt: map[int64]time.Time{}, sweeps: map[int64]sweep{}, renamed: map[int64]bool{}}
+	return &Ender{
+		store: st, log: log, retryAt: map[int64]time.Time{}, sweeps: map[int64]sweep{}, renamed: map[int64]bool{},
+		review: review{doneFor: map[int64]int64{}},
+	}
 }
 
 // Only one Ender of a store works in a process. It gets the notices of all.
@@ -134,6 +138,7 @@ func (e *Ender) round(ctx context.Context) ([]Batch, error) {
 		return nil, err
 	}
 	e.watched = blockers
+	upkeepErr = errors.Join(upkeepErr, e.review.run(ctx, t, all, blockers))
 	due, err = e.withoutForeign(ctx, t, due)
 	return e.endAll(ctx, t, due), errors.Join(upkeepErr, err)
 }

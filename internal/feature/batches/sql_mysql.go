@@ -126,6 +126,14 @@ UPDATE waybill_batch
 		cancel: mysqlSelection(byID, `ended_at IS NULL`, sqldb.AwaitLocked).Change(
 			update + `cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL, session_id = @writer` + locked),
 
+		cancelledRows: `
+SELECT h.id FROM ` + ofBatch + ` STRAIGHT_JOIN ` + history + ` ON h.event_id = m.event_id
+ WHERE outcome = 'cancelled' AND retried_at IS NULL AND ` + counts("h"),
+		failRows: sqldb.Selection{
+			Table: "waybill_history", Unindexed: `max_attempts >= 0`, Condition: `retried_at IS NULL`, Lock: sqldb.SkipLocked,
+			Find: `SELECT id FROM waybill_history FORCE INDEX (PRIMARY) WHERE id IN (@rows) AND @visible`,
+		}.Change(`UPDATE waybill_history FORCE INDEX (PRIMARY) SET outcome = 'failed' WHERE id IN (@locked) AND max_attempts >= 0`),
+
 		neededAmong: `
 SELECT event_id FROM ` + byEvent + ` STRAIGHT_JOIN ` + batch + ` ON b.id = batch_id
  WHERE event_id IN (@events) AND (b.ended_at IS NULL OR ` + mysqlExists(owed+" WHERE d.event_id = b.fired_id") + `

@@ -130,6 +130,14 @@ UPDATE waybill.batch SET options = @options::text::json
 UPDATE waybill.batch SET cancelled_at = COALESCE(cancelled_at, now()), next_event = NULL
  WHERE id = @id::bigint AND ` + postgresIsOpen + ` RETURNING id`),
 
+		cancelledRows: `
+SELECT h.id FROM waybill.batch AS b JOIN waybill.batch_member AS m ON batch_id = b.id
+ CROSS JOIN LATERAL (SELECT * FROM waybill.history WHERE event_id = m.event_id OFFSET 0) AS h
+ WHERE b.id = @id::bigint AND outcome = 'cancelled' AND retried_at IS NULL AND ` + counts("h"),
+		failRows: sqldb.Plain(`
+UPDATE waybill.history SET outcome = 'failed' WHERE id = ANY(ARRAY(
+       SELECT id FROM waybill.history WHERE id = ANY(@rows::bigint[]) AND retried_at IS NULL FOR NO KEY UPDATE SKIP LOCKED))`),
+
 		neededAmong: `
 SELECT event_id FROM waybill.batch_member AS m` + withBatch + `
  WHERE event_id = ANY(@events::bigint[])

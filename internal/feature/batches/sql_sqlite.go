@@ -114,6 +114,12 @@ UPDATE waybill_batch
 UPDATE waybill_batch SET cancelled_at = COALESCE(cancelled_at, @now), next_event = NULL
  WHERE id = @id AND ended_at IS NULL RETURNING id`),
 
+		cancelledRows: `
+SELECT h.id FROM ` + ofBatch + ` CROSS JOIN ` + history + ` ON h.event_id = m.event_id
+ WHERE outcome = 'cancelled' AND retried_at IS NULL AND ` + counts("h"),
+		failRows: sqldb.Plain(`
+UPDATE waybill_history SET outcome = 'failed' WHERE id IN (SELECT value FROM json_each(@rows)) AND retried_at IS NULL`),
+
 		neededAmong: `
 SELECT event_id FROM ` + byEvent + ` CROSS JOIN ` + batch + ` ON b.id = batch_id
  WHERE ` + inEvents + ` AND (b.ended_at IS NULL OR EXISTS (SELECT * FROM ` + owed + ` WHERE d.event_id = b.fired_id)

@@ -52,6 +52,9 @@ type statements struct {
 	setOptions sqldb.Operation // @id, @options; skips a locked row, except in MySQL
 	cancel     sqldb.Operation // @id; returns it if it is open
 
+	cancelledRows string          // the ids in the history of the cancelled deliveries of @id; a condition can follow
+	failRows      sqldb.Operation // changes the outcome of these @rows; skips locked ones
+
 	neededAmong   string          // those of @events that a prune must keep
 	forgetEvents  sqldb.Operation // deletes the memberships of @events
 	deleteEnded   sqldb.Operation // some batches that ended over @keep microseconds ago and are not needed; returns their ids
