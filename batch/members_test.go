@@ -205,7 +205,7 @@ func TestBatchesWorkBeforeAndAcrossTheMigration(t *testing.T) {
 		db.Exec(`ALTER TABLE #batch DROP COLUMN parent_id, DROP COLUMN receivers`)
 		db.Exec(`ALTER TABLE #batch_member DROP COLUMN receivers`)
 		db.Exec(`ALTER TABLE #delivery DROP COLUMN may_finish`)
-		db.Exec(`DELETE FROM #version WHERE version = ` + stores.Pick(db, map[string]string{"postgres": "'8'", "mysql": "3"}))
+		db.Exec(`DELETE FROM #version WHERE version >= ` + stores.Pick(db, map[string]string{"postgres": "'8'", "mysql": "3"}))
 		ctx, st := b.Context(), db.Open(b.gallery())
 		b.run(st)
 		b.contains(fmt.Sprint(startNested(ctx, st, album{})), "run `bridge migrate`")

@@ -261,7 +261,7 @@ func (r *retry) attempt(cmd *cobra.Command) (err error) {
 		return err
 	}
 	answer := cmp.Or(ended.Error, ended.Answer, ended.Outcome)
-	took := ops.Span(ended.EndedAt.Sub(ended.TakenAt))
+	took := ops.Span(ended.EndedAt.Sub(cmp.Or(ended.TakenAt, ended.EndedAt)))
 	fmt.Fprintf(cmd.OutOrStdout(), "delivery %d to %s: %s in %s\n",
 		ended.DeliveryID, printable(ops.ReceiverName(ended.Receiver)), printable(ops.Brief(answer)), took)
 	if waybill.Status(ended.Outcome) == waybill.Succeeded {

@@ -217,7 +217,7 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 			done = done[1:]
 		}
 		cancelled := waybill.Status(attempt.Outcome) == waybill.Cancelled
-		if cancelled && attempt.TakenAt.IsZero() && stored.ReplacedBy(attempt.Answer) == 0 {
+		if cancelled && attempt.TakenAt.IsZero() && stored.ReplacedBy(attempt.Answer) == 0 && !attempt.Expired {
 			continue // done has it
 		}
 		took, worker := "-", "-"

@@ -205,6 +205,12 @@ func printReceivers(out io.Writer, report *ops.Report) {
 		}
 	}
 	table.print(out)
+	for _, r := range report.Receivers {
+		if r.ExpiredLastHour+r.CancelledLastHour > 0 {
+			fmt.Fprintf(out, "%s: %s expired and %s cancelled in the last hour\n",
+				printable(r.Name), words.Grouped(r.ExpiredLastHour), words.Grouped(r.CancelledLastHour))
+		}
+	}
 }
 
 // shownTypes is how many rows of task types a queue has without --json.

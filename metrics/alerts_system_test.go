@@ -164,6 +164,16 @@ func TestAlerts(t *testing.T) {
 			s.pass(scrapeInterval, 80)
 			s.pass(17*time.Minute, 0)
 		}, nil},
+		{"work expires", func(s *site) {
+			s.expiry = 10 * time.Second
+			s.declare(waybill.Flow{Limit: waybill.Limit{Rate: 4, Per: time.Minute, Burst: 1}})
+			s.relay()
+			s.worker(10)
+			s.pass(7*time.Minute, 3)
+			s.pass(time.Minute, 0)
+			s.wantLast(`waybill_expired_last_hour{lane="crm",receiver="crm.notify",instance="relay-1"}`, "28")
+			s.wantLast(`waybill_attempts_total{lane="crm",outcome="expired",receiver="crm.notify",instance="relay-1"}`, "28")
+		}, []firing{{"WaybillDeliveriesExpiring", "crm", "crm.notify"}}},
 		{"blocked key", func(s *site) {
 			s.declare(waybill.Flow{Ordered: true})
 			s.answer.Store(new(waybill.Permanent(errDown)))

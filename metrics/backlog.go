@@ -33,7 +33,7 @@ type backlog struct {
 
 	databaseUp, problems, deliveries, ready, oldest, in, done, paused *prometheus.GaugeVec
 	incoming, unplanned, openBatches, blockedBatches                  *prometheus.GaugeVec
-	limited, keys, limits                                             *prometheus.GaugeVec
+	expired, cancelled, limited, keys, limits                         *prometheus.GaugeVec
 	schedules, overdue, fired                                         *prometheus.GaugeVec
 	processes, lost, slots, lease, messages, wait                     *prometheus.GaugeVec
 }
@@ -69,6 +69,8 @@ func newBacklog(c *Collector, config Config) *backlog {
 		"lane", "receiver")
 	b.in = gauge("in_per_minute", "Arrivals per minute, averaged over up to 5 minutes.", "lane", "receiver")
 	b.done = gauge("done_per_minute", "Successful deliveries per minute, averaged over up to 5 minutes.", "lane", "receiver")
+	b.expired = gauge("expired_last_hour", "Deliveries that expired in the last hour.", "lane", "receiver")
+	b.cancelled = gauge("cancelled_last_hour", "Deliveries cancelled or replaced in the last hour.", "lane", "receiver")
 	b.paused = gauge("paused", "1 for each pause. An empty receiver means the whole lane.", "lane", "receiver")
 	b.incoming = gauge("incoming_rows", "Rows from SQL that no relay has fired yet: waiting and failed.", "state")
 	b.openBatches = gauge("open_batches", "Batches that haven't ended, including blocked ones.")
@@ -198,6 +200,8 @@ func (b *backlog) setReceivers(report *ops.Report) {
 		}
 		b.oldest.WithLabelValues(lane, key).Set(oldest[key])
 		b.done.WithLabelValues(lane, key).Add(receiver.DonePerMinute)
+		b.expired.WithLabelValues(lane, key).Add(float64(receiver.ExpiredLastHour))
+		b.cancelled.WithLabelValues(lane, key).Add(float64(receiver.CancelledLastHour))
 		ready := b.ready.WithLabelValues(lane, key)
 		if !receiver.Declared { // it does not wait for a slot
 			continue

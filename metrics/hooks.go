@@ -18,6 +18,11 @@ func (c *Collector) RelayHooks(lanes ...string) relay.Hooks {
 		for _, counter := range c.relayCounters {
 			counter.WithLabelValues(lane)
 		}
+		for _, receiver := range c.registry.Receivers(lane) {
+			if receiver.ExpiresAfter > 0 {
+				c.attempts.WithLabelValues(lane, receiver.Key, "expired")
+			}
+		}
 	}
 	return c.relayHooks
 }
@@ -57,6 +62,7 @@ func (c *Collector) addRelayMetrics() {
 		},
 		Released: func(lane string, rows int) { released.WithLabelValues(lane).Add(float64(rows)) },
 		Failed:   func(lane string, _ store.Claimed) { crashed.WithLabelValues(lane).Inc() },
+		Expired:  func(lane string, row store.Claimed) { c.attempts.WithLabelValues(lane, row.Receiver, "expired").Inc() },
 		Windowed: func(lane string, window store.QueueState) {
 			size.WithLabelValues(lane).Set(float64(window.Size))
 			waiting.WithLabelValues(lane).Set(float64(window.Waiting))
@@ -142,7 +148,7 @@ func (c *Collector) addWorkerMetrics() {
 
 func outcome(ack store.Ack) string {
 	switch {
-	case ack.Status == waybill.Cancelled && !ack.IsAttempt():
+	case ack.IsExpiry():
 		return "expired"
 	case ack.Status != waybill.Pending:
 		return string(ack.Status)

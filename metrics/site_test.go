@@ -42,6 +42,7 @@ type site struct {
 	answer   atomic.Pointer[error] // of crm.notify
 	noWindow bool
 	flow     *waybill.Flow // of crm.notify
+	expiry   time.Duration // of crm.notify
 
 	processes   int
 	targets     map[string]http.Handler
@@ -85,7 +86,7 @@ func (s *site) registry(queueLease time.Duration) *waybill.Registry {
 		}
 	}
 	reg.Add(waybill.Receiver{
-		Key: "crm.notify", Event: "order.placed", Options: waybill.Options{Lane: "crm", Flow: s.flow},
+		Key: "crm.notify", Event: "order.placed", Options: waybill.Options{Lane: "crm", Flow: s.flow, ExpiresAfter: s.expiry},
 		Run: run(func() error { return *s.answer.Load() }),
 	})
 	reg.Add(waybill.Receiver{

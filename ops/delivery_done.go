@@ -30,7 +30,7 @@ func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done
 	}
 	runBegan := map[int]time.Time{} // of the cancels that have interrupted a run, by their place in all
 	for i, attempt := range d.History {
-		if attempt.Outcome == string(waybill.Cancelled) && show.ReplacedBy(attempt) == 0 {
+		if attempt.Outcome == string(waybill.Cancelled) && show.ReplacedBy(attempt) == 0 && !attempt.Expired {
 			runBegan[len(all)] = attempt.TakenAt
 			all = append(all, Done{Action: "cancel", At: attempt.EndedAt})
 		}
@@ -57,7 +57,7 @@ func doneTo(ctx context.Context, st store.Store, d *DeliveryDetails) (all []Done
 		if err != nil {
 			return nil, err
 		}
-		// A worker also cancels by itself, at an expiry or at the receiver's request. The history has the reason.
+		// A worker also cancels by itself, at the receiver's request. The history has the reason.
 		if found || runBegan[i].IsZero() {
 			known = append(known, done)
 		}

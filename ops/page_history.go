@@ -24,11 +24,13 @@ type History struct {
 
 // Traffic counts what happened to deliveries. It is plumbing for the commands and the dashboard.
 type Traffic struct {
-	// Arrived includes the deliveries that an operator has retried, and leaves out cancelled and replaced ones.
+	// Arrived includes the deliveries that an operator has retried.
 	Arrived   int64 `json:"arrived"`
 	Succeeded int64 `json:"succeeded"`
 	Failed    int64 `json:"failed"`          // for good
 	Errors    int64 `json:"failed_attempts"` // with those that failed for good
+	Expired   int64 `json:"expired"`
+	Cancelled int64 `json:"cancelled"` // or replaced, but not expired
 }
 
 func (t *Traffic) add(more Traffic) {
@@ -36,6 +38,8 @@ func (t *Traffic) add(more Traffic) {
 	t.Succeeded += more.Succeeded
 	t.Failed += more.Failed
 	t.Errors += more.Errors
+	t.Expired += more.Expired
+	t.Cancelled += more.Cancelled
 }
 
 // Period is a part of a History. It is plumbing for the commands and the dashboard.
@@ -122,6 +126,7 @@ func (h *History) add(minutes []figures.Minute, current time.Time, step time.Dur
 	for i, minute := range minutes {
 		traffic := Traffic{
 			Arrived: arrived[i], Succeeded: minute.Succeeded, Failed: minute.Failed, Errors: minute.Failed + minute.Retried,
+			Expired: minute.Expired, Cancelled: minute.Cancelled,
 		}
 		h.Total.add(traffic)
 		if !minute.At.Before(current) { // it is not over, and would look like a drop
@@ -161,7 +166,7 @@ func (r *Report) LastHour(receiver *Receiver) []Minute {
 	arrived, _ := show.Arrivals(minutes, current, receiver.Owed()-receiver.Unplanned)
 	var owed int64 // at the last sample
 	for i, minute := range minutes {
-		in := minute.Succeeded + minute.Failed // the best estimate without a sample
+		in := minute.Finished() // the best estimate without a sample
 		if minute.Sampled {
 			in, owed = arrived[i], minute.Owed
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/store"
 )
@@ -105,7 +106,7 @@ const timedAttempts = 1000
 func (r *Report) timesOf(attempts []store.Attempt) Times {
 	var database, queue, run []time.Duration
 	for _, attempt := range attempts {
-		if attempt.TakenAt.IsZero() || r.At.Sub(attempt.EndedAt) > time.Hour {
+		if attempt.TakenAt.IsZero() || attempt.Outcome == string(waybill.Cancelled) || r.At.Sub(attempt.EndedAt) > time.Hour {
 			continue
 		}
 		run = append(run, attempt.EndedAt.Sub(attempt.TakenAt))

@@ -108,7 +108,7 @@ func TestHistory(t *testing.T) {
 }
 
 // The receiver mail is the control: none of its deliveries is cancelled.
-func TestCancelledDeliveriesAreNoArrivals(t *testing.T) {
+func TestUncountedCancelsAreNoArrivals(t *testing.T) {
 	onEachStore(t, func(b *storeBundle) {
 		b.declare("mail", 0, nil)
 		l := newTimeline(b)

@@ -39,6 +39,10 @@ type Receiver struct {
 	Estimated bool `json:"estimated,omitempty"`
 	// Oldest is when the oldest owed delivery was due for the first time, before its attempts.
 	Oldest time.Time `json:"oldest,omitzero"`
+	// These count the deliveries that ended that way in the last hour. Cancelled ones include replaced ones, and can take
+	// a minute to appear.
+	ExpiredLastHour   int64 `json:"expired_last_hour"`
+	CancelledLastHour int64 `json:"cancelled_last_hour"`
 	Forecast
 	LastError string       `json:"last_error,omitempty"`
 	Pause     *store.Pause `json:"pause"`           // null unless the receiver itself is paused
@@ -98,6 +102,8 @@ func receiverOf(state *read.State, r *read.Receiver, outlook problem.Outlook) *R
 		},
 		state: *r,
 	}
+	lastHour := state.Outcomes(r, read.TallySpan)
+	shown.ExpiredLastHour, shown.CancelledLastHour = lastHour.ExpiredDeliveries, lastHour.Cancelled+lastHour.Withdrawn
 	if !r.IsPaused() {
 		shown.Ready = r.Ready
 	}

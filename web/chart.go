@@ -117,6 +117,14 @@ func (c *chart) draw(shown chartRange) {
 		each("succeeded", "Succeeded", total.Succeeded, func(p ops.Period) float64 { return perMinute(p.Succeeded, p.Minutes) }),
 		each("failed", "Failed attempts", total.Errors, func(p ops.Period) float64 { return perMinute(p.Errors, p.Minutes) }),
 	}}
+	if total.Expired > 0 {
+		expired := func(p ops.Period) float64 { return perMinute(p.Expired, p.Minutes) }
+		rates.Series = append(rates.Series, each("expiries", "Expired", total.Expired, expired))
+	}
+	if total.Cancelled > 0 {
+		cancelled := func(p ops.Period) float64 { return perMinute(p.Cancelled, p.Minutes) }
+		rates.Series = append(rates.Series, each("cancels", "Cancelled", total.Cancelled, cancelled))
+	}
 	backlog := each("backlog", "Backlog", 0, func(p ops.Period) float64 {
 		if p.Counted == 0 {
 			return math.NaN()

@@ -63,8 +63,8 @@ func TestChartHasWhatReceiversSaw(t *testing.T) {
 		b.fire(2, order)
 		time.Sleep(2 * time.Minute)
 
-		saw := ops.Traffic{Succeeded: succeeded.Load(), Failed: failed.Load(), Errors: failed.Load()}
-		saw.Arrived = saw.Succeeded + saw.Failed
+		saw := ops.Traffic{Succeeded: succeeded.Load(), Failed: failed.Load(), Errors: failed.Load(), Cancelled: 7}
+		saw.Arrived = saw.Succeeded + saw.Failed + saw.Cancelled
 		if saw.Succeeded != 5 || saw.Failed != 3 {
 			t.Fatalf("the receiver saw %+v, want 5 successes and 3 failures", saw)
 		}
@@ -75,13 +75,13 @@ func TestChartHasWhatReceiversSaw(t *testing.T) {
 				}
 			}
 		}
-		b.shows(b.get("rita", "receiver?name=slow&range=day"), 200, "Arrived 8 Succeeded 5 Failed attempts 3")
+		b.shows(b.get("rita", "receiver?name=slow&range=day"), 200, "Arrived 15 Succeeded 5 Failed attempts 3 Cancelled 7")
 		b.shows(b.get("rita", "?range=year"), 400, "use hour, day or week")
 	})
 }
 
 // The receiver all is the control: it runs each event.
-func TestChartLeavesOutReplacedDeliveries(t *testing.T) {
+func TestChartCountsReplacedDeliveriesAsCancelled(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		runs := map[string]*atomic.Int64{"all": {}, "latest": {}}
 		for name, count := range runs {
@@ -101,7 +101,7 @@ func TestChartLeavesOutReplacedDeliveries(t *testing.T) {
 		time.Sleep(3*time.Minute + 10*time.Second)
 		for name, want := range map[string]int64{"all": 4, "latest": 1} {
 			got := b.history("receiver?name=" + name).Total
-			if saw := runs[name].Load(); saw != want || got != (ops.Traffic{Arrived: saw, Succeeded: saw}) {
+			if saw := runs[name].Load(); saw != want || got != (ops.Traffic{Arrived: 4, Succeeded: saw, Cancelled: 4 - saw}) {
 				t.Errorf("%s has run %d times, want %d; its chart has %+v", name, saw, want, got)
 			}
 		}

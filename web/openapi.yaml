@@ -1141,10 +1141,10 @@ components:
                   type: integer
       ops.Period:
           type: object
-          required: [arrived, at, backlog, counted_minutes, failed, failed_attempts, minutes, succeeded]
+          required: [arrived, at, backlog, cancelled, counted_minutes, expired, failed, failed_attempts, minutes, succeeded]
           properties:
               arrived:
-                  description: Arrived includes the deliveries that an operator has retried, and leaves out cancelled and replaced ones.
+                  description: Arrived includes the deliveries that an operator has retried.
                   type: integer
               at:
                   description: its beginning
@@ -1153,8 +1153,13 @@ components:
               backlog:
                   description: the highest count of owed deliveries
                   type: integer
+              cancelled:
+                  description: or replaced, but not expired
+                  type: integer
               counted_minutes:
                   description: Counted is in how many of its minutes a relay counted the backlog. With 0, Arrived and Backlog are unknown.
+                  type: integer
+              expired:
                   type: integer
               failed:
                   description: for good
@@ -1252,11 +1257,13 @@ components:
                   type: string
       ops.Receiver:
           type: object
-          required: [declared, done_in_seconds, done_per_minute, failed, in_per_minute, lane, name, pause, ready, receiver, retrying, running, scheduled, state, waiting]
+          required: [cancelled_last_hour, declared, done_in_seconds, done_per_minute, expired_last_hour, failed, in_per_minute, lane, name, pause, ready, receiver, retrying, running, scheduled, state, waiting]
           properties:
               asynq_queue:
                   description: AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
                   type: string
+              cancelled_last_hour:
+                  type: integer
               declared:
                   description: Declared reports whether this program or a running process declares the receiver. Deliveries of other receivers stay pending.
                   type: boolean
@@ -1269,6 +1276,9 @@ components:
               estimated:
                   description: Estimated reports that the backlog is too large to count. Then the numbers of waiting, scheduled and retrying deliveries are estimates, and TaskTypes can lack rare types.
                   type: boolean
+              expired_last_hour:
+                  description: These count the deliveries that ended that way in the last hour. Cancelled ones include replaced ones, and can take a minute to appear.
+                  type: integer
               failed:
                   type: integer
               flow:
@@ -1643,10 +1653,15 @@ components:
                   description: from due to started; only first attempts, because others have a backoff
       ops.Traffic:
           type: object
-          required: [arrived, failed, failed_attempts, succeeded]
+          required: [arrived, cancelled, expired, failed, failed_attempts, succeeded]
           properties:
               arrived:
-                  description: Arrived includes the deliveries that an operator has retried, and leaves out cancelled and replaced ones.
+                  description: Arrived includes the deliveries that an operator has retried.
+                  type: integer
+              cancelled:
+                  description: or replaced, but not expired
+                  type: integer
+              expired:
                   type: integer
               failed:
                   description: for good
@@ -1743,6 +1758,9 @@ components:
                   type: string
               event_id:
                   type: integer
+              expired:
+                  description: it ended without a run, because of Options.ExpiresAfter
+                  type: boolean
               outcome:
                   description: retry, deferred, succeeded, failed or cancelled
                   type: string
@@ -1869,6 +1887,9 @@ components:
               drain:
                   description: how many workers start per second; 0 is unknown
                   type: number
+              expiry:
+                  description: Expiry reports that the relay cancels expired deliveries itself. Release 0.9.0 leaves that to the workers.
+                  type: boolean
               fallback:
                   description: Fallback is why messages go to the second queue.
                   type: string
@@ -2590,7 +2611,7 @@ components:
                   type: string
       web.receiverPage:
           type: object
-          required: [at, busiest_keys, chart, declared, done_in_seconds, done_per_minute, errors, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, run_times, running, scheduled, state, times, waiting]
+          required: [at, busiest_keys, cancelled_last_hour, chart, declared, done_in_seconds, done_per_minute, errors, expired_last_hour, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, run_times, running, scheduled, state, times, waiting]
           properties:
               asynq_queue:
                   description: AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
@@ -2603,6 +2624,8 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.BusyKey'
+              cancelled_last_hour:
+                  type: integer
               chart:
                   anyOf:
                       - $ref: '#/components/schemas/web.chart'
@@ -2624,6 +2647,9 @@ components:
               estimated:
                   description: Estimated reports that the backlog is too large to count. Then the numbers of waiting, scheduled and retrying deliveries are estimates, and TaskTypes can lack rare types.
                   type: boolean
+              expired_last_hour:
+                  description: These count the deliveries that ended that way in the last hour. Cancelled ones include replaced ones, and can take a minute to appear.
+                  type: integer
               failed:
                   type: integer
               flow:

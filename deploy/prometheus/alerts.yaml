@@ -89,6 +89,16 @@ groups:
           description: "{{ $value }} deliveries have waited for minutes. `bridge status` says why."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#the-backlog-grows
 
+      - alert: WaybillDeliveriesExpiring
+        expr: max by (job, lane, receiver) (waybill_problems{kind="expiring"})
+        for: 3m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Deliveries to {{ $labels.receiver }} keep expiring
+          description: "{{ $value }} deliveries have expired, and won't run. `bridge status` says why."
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#deliveries-keep-expiring
+
       - alert: WaybillIncomingLate
         expr: max by (job) (waybill_problems{kind="incoming_late"})
         for: 5m
@@ -179,7 +189,7 @@ groups:
       - alert: WaybillProblem
         expr: |
           max by (job, kind, lane, receiver) (waybill_problems{
-            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|lease_too_short|old_relay|blocked|batch_blocked|unplanned|incoming_late|incoming_failed|schedule_failing|writes_refused|no_standby|row_security"})
+            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|expiring|lease_too_short|old_relay|blocked|batch_blocked|unplanned|incoming_late|incoming_failed|schedule_failing|writes_refused|no_standby|row_security"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}

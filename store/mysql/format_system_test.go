@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/schema"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/mysql"
 )
@@ -22,10 +23,13 @@ func databaseOfFormat2(t *testing.T) (url string) {
 	return url
 }
 
-func TestStep3CountsOnlyWhenItIsComplete(t *testing.T) {
+func TestStepCountsOnlyWhenItIsComplete(t *testing.T) {
 	t.Parallel()
 	statements := defaultNamespace.Statements(2)
-	for _, done := range []int{2, len(statements) - 1} {
+	ofStep3, step4 := []string{"batch.parent_id", "delivery.may_finish"}, len(defaultNamespace.Statements(3))
+	for done, columns := range map[int][]string{
+		2: ofStep3, len(statements) - step4 - 1: ofStep3, len(statements) - 1: {sqldb.Format9},
+	} {
 		for name, finish := range map[string]func(t *testing.T, url string){
 			"script": func(t *testing.T, url string) { services.MySQLExec(t, url, schema.Script(defaultNamespace.Steps(2))) },
 			"Migrate": func(t *testing.T, url string) {
@@ -43,7 +47,7 @@ func TestStep3CountsOnlyWhenItIsComplete(t *testing.T) {
 				}
 				defer st.Close()
 				for _, want := range []bool{false, true} {
-					for _, column := range []string{"batch.parent_id", "delivery.may_finish"} {
+					for _, column := range columns {
 						if has, err := port.Of(st).Tables().Has(t.Context(), column); has != want || err != nil {
 							t.Errorf("Has(%s) = %t, %v, want %t", column, has, err, want)
 						}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/schema"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
@@ -16,7 +17,7 @@ func TestOpenStoreNoticesEachNewFormat(t *testing.T) {
 		b := setupFormat2(t)
 		for _, step := range schema.Postgres("waybill").Steps(2) {
 			check := func(want int) {
-				for _, name := range append(schema.PostgresAddedTables(), "incoming.due_at", "batch.parent_id", "delivery.may_finish") {
+				for _, name := range append(schema.PostgresAddedTables(), "incoming.due_at", "batch.parent_id", "delivery.may_finish", sqldb.Format9) {
 					if has := must(b.store.operations.Has(t.Context(), name))(t); has != (schema.PostgresFormatWith(name) <= want) {
 						t.Errorf("at format %d, Has(%s) is %t", want, name, has)
 					}

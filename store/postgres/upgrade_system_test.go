@@ -106,7 +106,7 @@ func besideABusyApplication(t *testing.T, upgrade func(b *testBundle, from int) 
 		format int
 		steps  [2]string // at the beginning and at the end of a transaction
 	}{
-		"steps 3, 6 and 8":  {2, [2]string{"fire"}},
+		"all steps":         {2, [2]string{"fire"}},
 		"fire, then insert": {5, [2]string{"fire", "insert"}},
 		"insert, then fire": {5, [2]string{"insert", "fire"}},
 		"fire, then batch":  {7, [2]string{"fire", "batch"}},

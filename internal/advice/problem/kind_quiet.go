@@ -32,7 +32,8 @@ const usualDeliveries = 10
 var unusuallyQuiet = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) ([]*read.Receiver, error) {
 	quiet := read.Where(s.Receivers, func(r *read.Receiver) bool {
 		lastHour := s.Outcomes(r, read.TallySpan)
-		return r.Declared && r.Owed() == 0 && len(r.Tallies) > 0 && read.Attempts(lastHour)+lastHour.Owed == 0
+		seen := read.Finished(lastHour) + lastHour.Retried + lastHour.Withdrawn + lastHour.Owed
+		return r.Declared && r.Owed() == 0 && len(r.Tallies) > 0 && seen == 0
 	})
 	for _, days := range []int{1, 2, 3, 7} {
 		if len(quiet) == 0 {

@@ -20,6 +20,7 @@ var kinds = []*definition{
 	&oldRelayKind,
 	&flowIgnoredKind,
 	&failingKind,
+	&expiringKind,
 	&slotsHeldKind,
 	&throttledKind,
 	&lateKind,

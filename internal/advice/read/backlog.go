@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
@@ -49,6 +50,11 @@ func BacklogOf(ctx context.Context, st store.Store, precision Precision) (*Backl
 		return nil, err
 	}
 	b := &Backlog{Overview: *now}
+	if db := port.Of(st).Tables(); db != nil { // a dashboard has no heartbeat that would notice a migration
+		if _, err := db.Has(ctx, sqldb.Format9); b.UnlessDenied(err) != nil {
+			return nil, err
+		}
+	}
 	tallies, err := st.Tallies(ctx, b.At.Add(-TallySpan)) // before the slow reads, so that they match the heartbeats
 	if err != nil {
 		return nil, err
@@ -231,6 +237,9 @@ func (b *Backlog) Outcomes(r *Receiver, last time.Duration) (sum store.Tally) {
 		sum.Failed += tally.Failed
 		sum.Retried += tally.Retried
 		sum.Expired += tally.Expired
+		sum.ExpiredDeliveries += tally.ExpiredDeliveries
+		sum.Cancelled += tally.Cancelled
+		sum.Withdrawn += tally.Withdrawn
 		sum.Owed = max(sum.Owed, tally.Owed)
 	}
 	return sum
@@ -241,3 +250,8 @@ func (b *Backlog) IsActive(r *Receiver) bool { return Attempts(b.Outcomes(r, Gra
 
 // Attempts returns how many attempts a tally counts.
 func Attempts(tally store.Tally) int64 { return tally.Succeeded + tally.Failed + tally.Retried }
+
+// Finished returns how many deliveries workers and relays have ended.
+func Finished(tally store.Tally) int64 {
+	return tally.Succeeded + tally.Failed + tally.ExpiredDeliveries + tally.Cancelled
+}

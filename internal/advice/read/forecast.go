@@ -42,7 +42,7 @@ func (b *Backlog) measure(r *Receiver) {
 	r.Rates = Rates{DonePerMinute: succeeded / span, settled: settled / span}
 	began := r.measureSpeedUp(begin, times)
 	if in, _ := b.arrivals(r, samples, began, times); len(samples) > 1 {
-		r.InPerMinute = new(r.withoutNoise(in))
+		r.InPerMinute = new(r.withoutNoise(in + b.withdrawnPerMinute(r, samples, began, times)))
 	}
 	later := Where(samples, func(s store.Tally) bool { return b.sampledAt(s.Minute, times).After(r.WaitsSince) })
 	if len(later) > 0 && r.Waiting > 0 && r.owedAt(later[0].Minute) == 0 { // the waiting ones weren't committed yet
@@ -109,6 +109,20 @@ func (b *Backlog) arrivals(
 	}
 	grown := float64(r.Owed()-r.Unplanned) - r.owedAt(first)
 	return (settled + grown) / span.Minutes(), span >= time.Minute || r.isMeasurable(settled, span)
+}
+
+// withdrawnPerMinute returns how many waiting deliveries were cancelled between several samples. They have arrived, but
+// they don't need a slot, and say nothing about how fast the backlog drains.
+func (b *Backlog) withdrawnPerMinute(r *Receiver, samples []store.Tally, began time.Time, times laneTimes) float64 {
+	span := samples[len(samples)-1].Minute.Sub(samples[0].Minute)
+	if !began.IsZero() { // as in arrivals, so that the cancel of an old backlog adds nothing
+		span = max(b.At.Sub(b.sampledAt(samples[0].Minute, times)), writeEvery)
+	}
+	var withdrawn int64
+	for _, tally := range since(r.Tallies, samples[0].Minute) {
+		withdrawn += tally.Withdrawn
+	}
+	return float64(withdrawn) / span.Minutes()
 }
 
 // withoutNoise returns the arrivals per minute, or 0 if they are within the error of their measurement. The backlog and
@@ -206,7 +220,7 @@ func (b *Backlog) sampledAt(minute time.Time, times laneTimes) time.Time {
 func (r *Receiver) settledSince(minute time.Time) (succeeded, settled float64) {
 	for _, tally := range since(r.Tallies, minute) {
 		succeeded += float64(tally.Succeeded)
-		settled += float64(tally.Succeeded + tally.Failed)
+		settled += float64(Finished(tally))
 	}
 	return succeeded, settled
 }

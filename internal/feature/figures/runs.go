@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -27,7 +28,7 @@ const (
 	closeEnough    = 16 // ids
 )
 
-// Run is an attempt that a worker has run.
+// Run is an attempt that a worker has run, and that wasn't cancelled.
 type Run struct {
 	Attempts                int // with this one
 	DueAt, TakenAt, EndedAt time.Time
@@ -76,7 +77,7 @@ func (t Table) newestRuns(ctx context.Context, receivers []string) (runs []Run, 
 	const limit = 10_000
 	attempts, err := t.store.History(ctx, store.HistoryFilter{Receivers: receivers, Limit: limit})
 	for _, a := range attempts {
-		if !a.TakenAt.IsZero() {
+		if !a.TakenAt.IsZero() && a.Outcome != string(waybill.Cancelled) {
 			runs = append(runs, Run{a.Attempts, a.DueAt, a.TakenAt, a.EndedAt})
 		}
 	}
@@ -206,8 +207,8 @@ SELECT * FROM (SELECT id, ended_at FROM ` + history + ` WHERE id >= @id ORDER BY
 		// The limit counts the rows of all receivers, so that a rare receiver doesn't make the statement read on.
 		between: `
 SELECT attempts, due_at, taken_at, ended_at
-  FROM (SELECT receiver, attempts, due_at, taken_at, ended_at FROM ` + history + `
+  FROM (SELECT receiver, outcome, attempts, due_at, taken_at, ended_at FROM ` + history + `
          WHERE id >= @from AND id < @to ORDER BY id LIMIT @limit) AS scanned
- WHERE taken_at IS NOT NULL AND receiver` + inReceivers,
+ WHERE taken_at IS NOT NULL AND outcome <> 'cancelled' AND receiver` + inReceivers,
 	}
 }

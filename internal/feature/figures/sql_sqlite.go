@@ -7,21 +7,28 @@ import (
 
 func init() { feature.Add(sqldb.SQLite, &sqlite) }
 
-const sqliteSumMinutes = `
-SELECT minute, sum(succeeded), sum(failed), sum(retried), count(bytes) > 0, COALESCE(sum(owed), 0)
+func sqliteSumMinutes(db sqldb.Tables) string {
+	return `
+SELECT minute, sum(succeeded), sum(failed), sum(retried), count(bytes) > 0, COALESCE(sum(owed), 0),
+       ` + sqldb.CancelledSums(db) + `
   FROM waybill_tally`
+}
 
 var sqlite = statements{
-	minutesOfAll: sqliteSumMinutes + `
+	minutesOfAll: func(db sqldb.Tables) string {
+		return sqliteSumMinutes(db) + `
  WHERE minute >= @begin AND minute < @end
- GROUP BY minute ORDER BY minute`,
+ GROUP BY minute ORDER BY minute`
+	},
 
-	minutesOfSome: `
+	minutesOfSome: func(db sqldb.Tables) string {
+		return `
 WITH RECURSIVE wanted (at) AS (
     SELECT @begin UNION ALL SELECT at + 60000000 FROM wanted WHERE at + 60000000 < @end
-)` + sqliteSumMinutes + `
+)` + sqliteSumMinutes(db) + `
  WHERE minute IN wanted AND receiver IN (SELECT value FROM json_each(@receivers))
- GROUP BY minute ORDER BY minute`,
+ GROUP BY minute ORDER BY minute`
+	},
 
 	queuedSince: `
 SELECT receiver, min(enqueued_at) FROM waybill_delivery INDEXED BY waybill_delivery_claimed

@@ -28,7 +28,7 @@ func TableOf(st store.Store) Table { return Table{st, port.Of(st).Tables()} }
 type statements struct {
 	// The primary key begins with the minute. So minutesOfSome looks up each minute, and reads no rows of other
 	// receivers. Its @receivers include the empty name of the samples.
-	minutesOfAll, minutesOfSome string
+	minutesOfAll, minutesOfSome func(sqldb.Tables) string
 
 	queuedSince   string
 	busyKeys      string // has a part for each status, because each has its own index
@@ -48,7 +48,11 @@ type Minute struct {
 	Succeeded, Failed, Retried int64
 	Sampled                    bool  // a relay has counted Owed
 	Owed                       int64 // at the sample
+	Expired, Cancelled         int64 // deliveries; Cancelled includes the withdrawn ones
 }
+
+// Finished returns how many deliveries have left the backlog.
+func (m Minute) Finished() int64 { return m.Succeeded + m.Failed + m.Expired + m.Cancelled }
 
 // Minutes returns the sums of receivers for each minute from begin to before end, oldest first. Both are full
 // minutes. nil selects all receivers. A minute is missing if it has neither a sample nor their figures.
@@ -60,13 +64,17 @@ func (t Table) Minutes(ctx context.Context, receivers []string, begin, end time.
 		})
 		return SumMinutes(tallies, begin, end), err
 	}
-	text, args := t.sql().minutesOfAll, named.Args{"begin": begin, "end": end}
+	text, args := t.sql().minutesOfAll(t.db), named.Args{"begin": begin, "end": end}
 	if receivers != nil {
-		text = t.sql().minutesOfSome
+		text = t.sql().minutesOfSome(t.db)
 		args["receivers"] = append([]string{""}, receivers...)
 	}
 	read := func(r scan.Row, m *Minute) error {
-		return r.Scan(scan.Time(&m.At), &m.Succeeded, &m.Failed, &m.Retried, &m.Sampled, &m.Owed)
+		var withdrawn int64
+		err := r.Scan(scan.Time(&m.At), &m.Succeeded, &m.Failed, &m.Retried, &m.Sampled, &m.Owed,
+			&m.Expired, &m.Cancelled, &withdrawn)
+		m.Cancelled += withdrawn
+		return err
 	}
 	what := "read the figures since " + begin.UTC().Format(time.DateTime)
 	return sqldb.Find(ctx, t.db.Searching(), what, read, text, args)
@@ -86,6 +94,8 @@ func SumMinutes(tallies []store.Tally, begin, end time.Time) (minutes []Minute) 
 		sum.Succeeded += tally.Succeeded
 		sum.Failed += tally.Failed
 		sum.Retried += tally.Retried
+		sum.Expired += tally.ExpiredDeliveries
+		sum.Cancelled += tally.Cancelled + tally.Withdrawn
 		sum.Sampled = sum.Sampled || tally.Owed >= 0
 		sum.Owed += max(0, tally.Owed)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/storage/perstore"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -41,7 +42,11 @@ func (s *Sampler) Run(ctx context.Context) {
 
 // Once writes the figures of this minute. It only logs a failure, because deliveries must continue.
 func (s *Sampler) Once(ctx context.Context) {
-	if err := s.store.Sample(ctx); err != nil && ctx.Err() == nil {
+	err := s.store.Sample(ctx)
+	if err == nil {
+		err = countWithdrawn(ctx, port.Of(s.store).Tables())
+	}
+	if err != nil && ctx.Err() == nil {
 		s.log.Warn("this minute's figures are missing from the status", "error", err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -92,5 +93,30 @@ func TestNestedBatchesOfFormat8(t *testing.T) {
 		afterTheRecording(st)
 		b.deliver(st, "copy", "zip", "send")
 		b.equal("the order of the runs", b.ran, []string{"copy", "zip", "send"})
+	})
+}
+
+func TestCancelsAreCountedFromFormat9On(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		st := b.load(8).open()
+		afterTheRecording(st)
+		add := func() (sum int64) {
+			report, err := ops.Status(b.Context(), st, nil) // it notices the migration
+			b.must(err)
+			b.must(st.AddTally(b.Context(), []store.Tally{{Receiver: "code", ExpiredDeliveries: 1, Cancelled: 2}}))
+			_, err = st.History(b.Context(), store.HistoryFilter{})
+			b.must(err)
+			_, err = new(ops.Histories).Read(b.Context(), report, "", time.Hour)
+			b.must(err)
+			hour, err := st.TallyHour(b.Context(), report.At.Add(-30*time.Minute))
+			b.must(err)
+			for _, tally := range hour {
+				sum += tally.ExpiredDeliveries + tally.Cancelled
+			}
+			return sum
+		}
+		before := add()
+		b.migrate()
+		b.equal("counted after the migration", add()-before, int64(3))
 	})
 }

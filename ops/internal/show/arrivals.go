@@ -10,14 +10,14 @@ import (
 // Arrivals returns how many deliveries arrived in each minute with a sample, and in all other minutes together.
 //
 // No table counts arrivals, because that would slow down each transaction that fires. So they are calculated: what
-// was settled, plus the growth of the backlog until the next sample. A cancelled delivery leaves the backlog
-// without an outcome, so the result can be negative. It arrived when the backlog grew, so the difference is
+// was settled, plus the growth of the backlog until the next sample. Older tables don't count cancellations,
+// so the result can be negative. Such a delivery arrived when the backlog grew, so the difference is
 // subtracted from the last minutes with a growth.
 func Arrivals(minutes []figures.Minute, current time.Time, owedNow int64) (each []int64, inGaps int64) {
 	var backlog layers
 	each = make([]int64, len(minutes))
 	for i, minute := range minutes {
-		settled := minute.Succeeded + minute.Failed
+		settled := minute.Finished()
 		if !minute.Sampled {
 			inGaps += settled
 			continue

@@ -17,7 +17,7 @@ const (
 	oneDay = 24 * time.Hour
 	// openMinutes is how long the figures of a minute can still change, because their statements take time.
 	openMinutes = 2 * time.Minute
-	// keptHistories limits the memory of Minutes. A week needs 650 kB.
+	// keptHistories limits the memory of Minutes. A week needs 800 kB.
 	keptHistories = 16
 )
 
