@@ -166,8 +166,9 @@ func (w *Watcher) endLeases(ctx context.Context, ended port.Ended) error {
 		if !qualifies(w.store, p, ended.Now) || !slices.Contains(ended.Sessions, p.Queue.Session) || p.Queue.Server != ended.Server {
 			continue
 		}
+		mayBeCutOff := ended.KeptFor > 0 && ended.Now.Sub(p.SeenAt) > ended.KeptFor
 		switch {
-		case ended.KeptFor > 0 && ended.Now.Sub(p.SeenAt) > ended.KeptFor: // it may only be cut off
+		case p.Kind == "worker" && mayBeCutOff: // a second run would do harm, unlike a second message
 		case p.Kind == "worker":
 			err = w.endLeasesOf(ctx, p, waybill.Running, ended.Now)
 		case p.Queue.InMemory: // the messages of any other relay are still in its queue

@@ -250,6 +250,20 @@ func TestOnlyMessagesInMemoryEndWithTheirRelay(t *testing.T) {
 	})
 }
 
+func TestMessagesInMemoryAreSentAgainAfterALateRestart(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.set(func() { b.keptFor = 30 * time.Second })
+		b.beat("local", "relay", store.QueueState{Session: 1, Server: "first", InMemory: true})
+		b.claimNew("local")
+		time.Sleep(40 * time.Second)
+		b.endLock(1)
+		time.Sleep(10 * time.Second)
+		b.wantExpired(2)
+	})
+}
+
 func TestAnIdleRelayChecksNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
