@@ -130,7 +130,7 @@ func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 	} else if b.Failed > 0 && b.MembersUnknown {
 		fmt.Fprintln(out, "\nits members are no longer known, so look for its failures among all failed deliveries")
 	} else if b.Failed > 0 && len(b.NestedFailures) == 0 {
-		fmt.Fprintln(out, "\nno failures are left to retry: they have been retried, dismissed or pruned")
+		fmt.Fprintln(out, "\nno failed members are left to retry: they have been retried, dismissed or pruned")
 	}
 	if len(b.Nested) > 0 {
 		fmt.Fprintln(out, "\nnested batches:")

@@ -6,8 +6,10 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -64,10 +66,29 @@ func InspectBatch(ctx context.Context, st store.Store, id int64) (*BatchDetails,
 			details.NestedFailures = append(details.NestedFailures, NestedFailure{one.ID, one.Failed})
 		}
 	}
+	if err := details.noteFailedCompletion(ctx, st); err != nil {
+		return nil, err
+	}
 	if details.StillFailed > 0 {
 		details.RetryWarning, err = read.BatchRetryWarning(ctx, st, id)
 	}
 	return details, err
+}
+
+// noteFailedCompletion names the last step of a repair, because a retry of the batch doesn't include its completion event.
+func (b *BatchDetails) noteFailedCompletion(ctx context.Context, st store.Store) error {
+	if b.FiredID == 0 {
+		return nil
+	}
+	failed, err := st.Matching(ctx, store.Filter{Events: []int64{b.FiredID}, Status: waybill.Failed})
+	if failed == 0 {
+		return err
+	}
+	b.Text += ", but " + words.Count(failed, "delivery of that event has", "deliveries of that event have") + " failed"
+	if b.StillFailed == 0 && len(b.NestedFailures) == 0 { // until then, it would probably fail again
+		b.Fix = command.RetryEvent(b.FiredID)
+	}
+	return nil
 }
 
 // BatchErrors groups the deliveries of a batch that are still failed by receiver and cause, as [Errors] does, with the

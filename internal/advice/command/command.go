@@ -147,6 +147,9 @@ func ListBatchFailures(id int64) string {
 // BatchErrors groups the failed deliveries of a batch by error.
 func BatchErrors(id int64) string { return fmt.Sprint("bridge errors --batch ", id) }
 
+// RetryEvent sends the failed deliveries of an event again.
+func RetryEvent(id int64) string { return fmt.Sprint("bridge retry --event ", id) }
+
 // RetryBatch sends the failed deliveries of a batch again.
 func RetryBatch(id int64) string { return fmt.Sprint("bridge retry --batch ", id) }
 
