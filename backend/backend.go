@@ -11,14 +11,14 @@
 //
 // # Wrapping a queue
 //
-// If you wrap a queue, for example to trace its calls, embed it in your type. Waybill then still finds its pauses, its
-// health check and its fallback, and shows its depth to operators. If your type passes on all messages under the same
-// queue names, also give it this method, so that relays can pace themselves with [Depther] and [Limiter]:
+// If you wrap a queue, for example to trace its calls, embed it in your type. Waybill then still finds its pauses. If
+// your type passes on all messages under the same queue names, also give it this method, so that the queue keeps its
+// [Checker], [Depther], [Limiter] and [Switcher]:
 //
 //	func (t traced) Unwrap() backend.TaskBackend { return t.TaskBackend }
 //
-// That works for a private field too. Return nil to hide the inner queue completely. Relays only use [TxEnqueuer] if
-// your own type has it, because it would bypass your Enqueue.
+// That works for a private field too. If you rename queues, return nil to hide the inner queue completely. Relays only
+// use [TxEnqueuer] if your own type has it, because it would bypass your Enqueue.
 //
 // [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
 // [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq

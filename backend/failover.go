@@ -210,7 +210,7 @@ func (f *failover) probe(ctx context.Context, queue string) {
 			limit /= 2 // a queue that is nearly too slow must not be left and used again all the time
 		}
 		works = f.ask(ctx, limit, func(ctx context.Context) error {
-			_, err := depthOf(ctx, ability.Find[Depther](f.first), queue)
+			_, err := depthOf(ctx, f.first, queue)
 			return err
 		})
 		select {
@@ -239,13 +239,13 @@ func (f *failover) Consume(ctx context.Context, queue string, slots int, handle 
 
 // Depth adds up the queues that are in use.
 func (f *failover) Depth(ctx context.Context, queue string) (Depth, error) {
-	second, err := depthOf(ctx, ability.Declared[Depther](f.second), queue)
+	second, err := depthOf(ctx, f.second, queue)
 	if err != nil || f.reason() != nil {
 		return second, err
 	}
 	ctx, cancel := f.untilSwitch(ctx)
 	defer cancel()
-	sum, err := depthOf(ctx, ability.Declared[Depther](f.first), queue)
+	sum, err := depthOf(ctx, f.first, queue)
 	if err != nil {
 		return Depth{}, err
 	}
@@ -256,11 +256,11 @@ func (f *failover) Depth(ctx context.Context, queue string) (Depth, error) {
 	return sum, nil
 }
 
-func depthOf(ctx context.Context, queue Depther, name string) (Depth, error) {
-	if queue == nil {
-		return Depth{}, nil
+func depthOf(ctx context.Context, queue TaskBackend, name string) (Depth, error) {
+	if depther := ability.Declared[Depther](queue); depther != nil {
+		return depther.Depth(ctx, name)
 	}
-	return queue.Depth(ctx, name)
+	return Depth{}, nil
 }
 
 // add returns nil if one of the numbers is unknown.
@@ -294,7 +294,7 @@ func (f *failover) Check(ctx context.Context, queue string) error {
 }
 
 func check(ctx context.Context, queue TaskBackend, name string) error {
-	if checker := ability.Find[Checker](queue); checker != nil {
+	if checker := ability.Declared[Checker](queue); checker != nil {
 		return checker.Check(ctx, name)
 	}
 	return nil
@@ -323,7 +323,7 @@ func (f *failover) reportOutages(ctx context.Context, queue string) {
 		case <-ticker.C:
 		}
 		limited, cancel := context.WithTimeout(ctx, f.limit)
-		_, err := depthOf(limited, ability.Find[Depther](f.first), queue)
+		_, err := depthOf(limited, f.first, queue)
 		cancel()
 		if failed && ctx.Err() == nil { // a report lasts for a whole heartbeat, so one failure is not enough
 			heartbeat.ReportFallback(ctx, err)

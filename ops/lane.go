@@ -139,7 +139,7 @@ func measureLane(
 			return running, err
 		}
 	}
-	if depther := ability.Find[backend.Depther](queue); depther != nil && lane.AsynqQueue == "" { // an Outbox has its own Redis
+	if depther := ability.Declared[backend.Depther](queue); depther != nil && lane.AsynqQueue == "" { // an Outbox has its own Redis
 		asking, cancel := context.WithTimeout(ctx, read.QueueTimeout)
 		defer cancel()
 		if depth, err := depther.Depth(asking, st.Info().Queue(name)); err == nil {

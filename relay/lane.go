@@ -65,6 +65,7 @@ func (r *Relay) readLane(ctx context.Context) error {
 	}
 	clear(r.recent)
 	r.readPauses(read.ended, lane.Pauses)
+	r.newestRun.Store(new(lane.EnqueuedAt))
 	r.lane.lookExpired = !lane.NoneExpired
 	if r.window != nil {
 		r.window.Lane(time.Now(), lane)

@@ -20,6 +20,7 @@ const (
 	pauseCheckEvery   = time.Second
 	idlePauseCheck    = 5 * time.Second // some providers charge for each command
 	pauseCheckTimeout = 5 * time.Second
+	pauseTakesEffect  = 10 * time.Second // consumers may poll for a pause, and clocks differ
 )
 
 func (r *Relay) watchPause(ctx context.Context) {
@@ -44,6 +45,9 @@ func (r *Relay) checkPause(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.runsDespitePause(since) {
+		since = time.Time{}
+	}
 	r.reportPause(since)
 	if since.IsZero() {
 		return nil
@@ -56,6 +60,13 @@ func (r *Relay) checkPause(ctx context.Context) error {
 	}
 	r.reportPause(time.Time{})
 	return nil
+}
+
+// runsDespitePause reports whether a worker is running a message that was sent during the pause. The pause then belongs
+// to someone else's queue, as when a wrapper renames ours.
+func (r *Relay) runsDespitePause(since time.Time) bool {
+	sent := r.newestRun.Load()
+	return sent != nil && sent.After(since.Add(pauseTakesEffect))
 }
 
 func (r *Relay) resumeIsRequested(ctx context.Context, pausedSince time.Time) (bool, error) {

@@ -128,7 +128,8 @@ type Relay struct {
 	state     queueState
 	tally     heartbeat.Tally
 	events    failureEvents
-	switched  atomic.Bool // the messages in the queue have to be enqueued again
+	switched  atomic.Bool               // the messages in the queue have to be enqueued again
+	newestRun atomic.Pointer[time.Time] // the last store.Lane.EnqueuedAt that the loop has read
 	notified  clock.Signal
 	listening chan time.Time // since when notifications arrive
 }
@@ -154,8 +155,8 @@ func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) 
 	q.txEnqueuer = ability.Own[backend.TxEnqueuer](given)
 	q.limiter = ability.Declared[backend.Limiter](given)
 	q.depther = ability.Declared[backend.Depther](given)
-	q.switcher = ability.Find[backend.Switcher](given)
-	q.diverter = ability.Find[diverter](given)
+	q.switcher = ability.Declared[backend.Switcher](given)
+	q.diverter = ability.Declared[diverter](given)
 	q.pauser = ability.Find[ability.Pauser](given)
 	q.gatherer = ability.Declared[gatherer](given)
 	return q

@@ -113,7 +113,7 @@ func (d *demo) openQueue(ctx context.Context) error {
 	}
 	d.queue = queue
 	d.onExit(func(context.Context) error { closeQueue(); return nil })
-	if checker := ability.Find[backend.Checker](queue); checker != nil {
+	if checker := ability.Declared[backend.Checker](queue); checker != nil {
 		if err := checker.Check(ctx, d.queueName()); err != nil {
 			return fmt.Errorf("--backend: %w", err)
 		}

@@ -153,7 +153,7 @@ func (s *State) ChangedSince(
 
 // askQueues asks the queues of all lanes in parallel.
 func askQueues(ctx context.Context, info store.Info, queue backend.TaskBackend, lanes []*Lane) map[string]Queue {
-	depther := ability.Find[backend.Depther](queue)
+	depther := ability.Declared[backend.Depther](queue)
 	if depther == nil {
 		return nil
 	}

@@ -52,7 +52,7 @@ func (p Process) checkStore(ctx context.Context, role ready.Role) error {
 
 // checkQueues continues after a ready.Busy, because another lane may have a worse error.
 func (p Process) checkQueues(ctx context.Context) (busy error) {
-	checker := ability.Find[backend.Checker](p.Queue)
+	checker := ability.Declared[backend.Checker](p.Queue)
 	if checker == nil {
 		return nil
 	}

@@ -71,14 +71,14 @@ func (q *OwnQueue) Consume(ctx context.Context, queue string, slots int, handle 
 }
 
 func (q *OwnQueue) Depth(ctx context.Context, queue string) (depth backend.Depth, err error) {
-	if depther := ability.Find[backend.Depther](q.TaskBackend); depther != nil {
+	if depther := ability.Declared[backend.Depther](q.TaskBackend); depther != nil {
 		depth, err = depther.Depth(ctx, queue)
 	}
 	return depth, q.HideError(err)
 }
 
 func (q *OwnQueue) Check(ctx context.Context, queue string) (err error) {
-	if checker := ability.Find[backend.Checker](q.TaskBackend); checker != nil {
+	if checker := ability.Declared[backend.Checker](q.TaskBackend); checker != nil {
 		err = checker.Check(ctx, queue)
 	}
 	return q.HideError(err)
@@ -89,5 +89,5 @@ func (q *OwnQueue) EnqueueTx(ctx context.Context, tx any, queue string, messages
 }
 
 func (q *OwnQueue) Watch(ctx context.Context, queue string, switched func(reason error)) {
-	ability.Find[backend.Switcher](q.TaskBackend).Watch(ctx, queue, func(reason error) { switched(q.HideError(reason)) })
+	ability.Declared[backend.Switcher](q.TaskBackend).Watch(ctx, queue, func(reason error) { switched(q.HideError(reason)) })
 }

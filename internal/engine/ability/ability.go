@@ -9,8 +9,8 @@ package ability
 
 import "github.com/waybill-go/waybill/store"
 
-// Find looks inside every wrapper that embeds its queue or has the method Unwrap. Use it for what operators see, such as
-// pauses and the health of the server.
+// Find looks inside every wrapper that embeds its queue or has the method Unwrap. Only use it if you can ignore errors and
+// cross-check the answer, as relays do for pauses. A server may refuse a name that the wrapper would have changed.
 func Find[T, Queue any](queue Queue) T {
 	return search[T, Queue](queue, func(outer any) any {
 		if wrapper, ok := outer.(unwrapper[Queue]); ok {
@@ -20,7 +20,7 @@ func Find[T, Queue any](queue Queue) T {
 	})
 }
 
-// Declared only looks inside wrappers that have the method Unwrap. Use it for what decides when a relay sends a message.
+// Declared only looks inside wrappers that have the method Unwrap. It is the right choice for most interfaces.
 func Declared[T, Queue any](queue Queue) T {
 	return search[T, Queue](queue, func(outer any) any {
 		if wrapper, ok := outer.(unwrapper[Queue]); ok {
