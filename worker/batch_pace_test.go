@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/handover"
+	"github.com/waybill-go/waybill/internal/engine/executor"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
@@ -91,11 +91,15 @@ func TestHandedOverOutcomesGather(t *testing.T) {
 		var g gauge
 		var acks atomic.Int64
 		b := setup(t, receiver("a", g.run(30*time.Millisecond)))
-		b.config.Backend, b.config.Slots = nil, 20
+		e := executor.New(executor.Config{
+			Store: b.store, Slots: 20, Drain: time.Second, Logger: b.config.Logger, Policy: executor.Policy{LeavesEarly: true},
+		})
 		b.fail("Ack", func(context.Context) error { acks.Add(1); return nil })
-		b.start()
+		ctx, cancel := context.WithCancel(t.Context())
+		b.cancel, b.done = cancel, make(chan error, 1)
+		go func() { b.done <- e.Run(ctx, executor.UntilStopped) }()
 		for _, message := range b.claim(40) {
-			go handover.Deliver(t.Context(), b.Worker, message)
+			go e.Execute(t.Context(), executor.Job{Message: message})
 			time.Sleep(3 * time.Millisecond)
 		}
 		time.Sleep(time.Second)

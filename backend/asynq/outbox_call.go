@@ -37,16 +37,9 @@ var (
 	errRequeued = errors.New("the Asynq server stopped during the run")
 )
 
-// callKey has the call in the context of its run.
-type callKey struct{}
-
-// runCall is the receiver of recorded tasks.
-func runCall(ctx context.Context, d *waybill.Delivery) error {
-	c, found := ctx.Value(callKey{}).(*call)
-	if !found {
-		return errors.New("asynq: only Outbox.Handler can run this task")
-	}
-	return c.receive(ctx, d)
+// needsHandler is the declared function of recorded tasks. It only runs if a program starts its own worker for their lane.
+func needsHandler(context.Context, *waybill.Delivery) error {
+	return errors.New("asynq: only Outbox.Handler can run this task")
 }
 
 // receive runs the task as the receiver of its delivery.

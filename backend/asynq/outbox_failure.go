@@ -33,7 +33,7 @@ func FailedTask(failure waybill.Failure) (*asynq.TaskInfo, error) {
 func checkOnFailure(reg *waybill.Registry, queues []string, event string) error {
 	const name = stored.OwnPrefix + "probe"
 	probe := waybill.NewRegistry()
-	probe.Add(waybill.Receiver{Key: name, Event: name, Run: runCall, Options: waybill.Options{OnFailure: event}})
+	probe.Add(waybill.Receiver{Key: name, Event: name, Run: needsHandler, Options: waybill.Options{OnFailure: event}})
 	if err := probe.Err(); err != nil {
 		return fmt.Errorf("asynq: %s", strings.TrimPrefix(err.Error(), `receiver "`+name+`": `))
 	}

@@ -88,7 +88,7 @@ func checkFlow(reg *waybill.Registry, queues []string, queue string, f waybill.F
 	const name = "probe"
 	probe := waybill.NewRegistry()
 	probe.Add(waybill.Receiver{
-		Key: name, Event: name, Targets: targetOf, Run: runCall, Options: waybill.Options{Flow: &f},
+		Key: name, Event: name, Targets: targetOf, Run: needsHandler, Options: waybill.Options{Flow: &f},
 	})
 	switch declared := reg.Receiver(stored.AsynqOutbox(queue)); {
 	case !slices.Contains(queues, queue):

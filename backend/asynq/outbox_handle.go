@@ -13,8 +13,8 @@ import (
 	"github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/engine/handover"
-	"github.com/waybill-go/waybill/worker"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/engine/executor"
 )
 
 // Handler wraps your mux, so that the Outbox can record the outcome of each of its tasks. Pass the result to your Asynq
@@ -65,7 +65,8 @@ func (o *Outbox) handler(server *localServer, next asynq.Handler) asynq.Handler 
 // replace the context or the task.
 func (o *Outbox) nested(ctx context.Context, task *asynq.Task) bool {
 	_, running := o.running.Load(task)
-	return running || ctx.Value(callKey{}) != nil
+	d := waybill.DeliveryFrom(ctx)
+	return running || (d != nil && stored.AsynqQueue(d.Receiver) != "")
 }
 
 // deliver takes the row of a task, runs next and records the outcome.
@@ -96,13 +97,13 @@ func (o *Outbox) deliver(
 	return c.err
 }
 
-// work gives a task to the worker. Only a success without a key may be recorded later. Otherwise Asynq
+// work gives a task to the executor. Only a success without a key may be recorded later. Otherwise Asynq
 // could repeat the task, or a client could use its key, before the row has changed.
 func (s *localServer) work(ctx context.Context, c *call) error {
 	var recorded <-chan struct{}
 	s.pending.enter()
 	defer func() { s.pending.leave(recorded) }()
-	recorded, err := handover.Deliver(context.WithValue(ctx, callKey{}, c), s.worker, c.arrival.message)
+	recorded, err := s.executor.Execute(ctx, executor.Job{Message: c.arrival.message, Run: c.receive})
 	if recorded != nil && !c.plainSuccess {
 		<-recorded
 	}
@@ -122,14 +123,14 @@ func (o *Outbox) released(message waybill.Message) bool {
 	return err == nil
 }
 
-// localServer is an Asynq server of this process. Each has its own worker, so that it keeps its
+// localServer is an Asynq server of this process. Each has its own executor, so that it keeps its
 // queues, its retry functions and its ShutdownTimeout.
 type localServer struct {
-	config  asynq.Config // with defaults
-	queues  []string
-	worker  *worker.Worker
-	pending pendingOutcomes
-	added   sync.Once
+	config   asynq.Config // with defaults
+	queues   []string
+	executor *executor.Executor
+	pending  pendingOutcomes
+	added    sync.Once
 }
 
 func (o *Outbox) newLocalServer(config asynq.Config) (*localServer, error) {
@@ -155,15 +156,16 @@ func (o *Outbox) newLocalServer(config asynq.Config) (*localServer, error) {
 		lanes = append(lanes, o.lanes[queue])
 	}
 	slices.Sort(lanes)
-	w, err := worker.New(worker.Config{
-		Store: o.store, Lanes: lanes, Slots: config.Concurrency, Unlimited: true, Logger: o.log,
+	if err := o.store.Info().Registry.Err(); err != nil {
+		return nil, fmt.Errorf("asynq: %w", err)
+	}
+	tasks := executor.New(executor.Config{
+		Store: o.store, Lanes: lanes, Slots: config.Concurrency, Logger: o.log,
+		Policy: executor.Policy{Unlimited: true, LeavesEarly: true, TaskLanes: lanes},
 		// Runs that are cancelled earlier than Asynq gives them up are released at once.
 		Drain: config.ShutdownTimeout - min(time.Second, config.ShutdownTimeout/4),
 	})
-	if err != nil {
-		return nil, fmt.Errorf("asynq: %w", err)
-	}
-	return &localServer{config: config, queues: queues, worker: w}, nil
+	return &localServer{config: config, queues: queues, executor: tasks}, nil
 }
 
 // addServer lets Run work for a server that has got its handler.

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill/internal/connect/launch"
+	"github.com/waybill-go/waybill/internal/engine/executor"
 	"github.com/waybill-go/waybill/internal/storage/port/hint"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
 	"github.com/waybill-go/waybill/relay"
@@ -96,7 +97,7 @@ func (o *Outbox) startServers(ctx context.Context, group *errgroup.Group, queue 
 				return fmt.Errorf("asynq: %w", err)
 			}
 			work := func(ctx context.Context) error {
-				return server.worker.Run(hint.With(ctx, func(h *hint.Hints) { h.OwnPayloads = true }))
+				return server.executor.Run(hint.With(ctx, func(h *hint.Hints) { h.OwnPayloads = true }), executor.UntilStopped)
 			}
 			group.Go(func() error { return relays.Run(ctx, work) })
 		}

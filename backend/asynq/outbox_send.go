@@ -176,7 +176,7 @@ func encodeCopy(
 	}), nil
 }
 
-// outerTimeout returns the Timeout for Asynq: whole days, well after the task's own limits. runCall
+// outerTimeout returns the Timeout for Asynq: whole days, well after the task's own limits. call.run
 // applies those, because the wait for the database must not count.
 func (r *recorded) outerTimeout() time.Duration {
 	own := min(max(time.Until(r.end()), 0), stored.Forever)

@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/engine/executor"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"
@@ -100,7 +101,7 @@ func (q servedQueue) run(ctx context.Context, st store.Store, message waybill.Me
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	stopped := make(chan error, 1)
-	go func() { stopped <- o.main.worker.Run(running) }()
+	go func() { stopped <- o.main.executor.Run(running, executor.UntilStopped) }()
 	id, err := q.serveOne(ctx, o.Handler(q.handler))
 	stop()
 	if kept, err := asynq.NewInspectorFromRedisClient(o.redis.client).GetTaskInfo(q.name, id); err == nil {

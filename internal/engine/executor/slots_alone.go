@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -31,40 +31,40 @@ type alone struct {
 }
 
 // hasToRunAlone reports whether a take left out a row because of its lost runs.
-func (w *Worker) hasToRunAlone(taken waybill.Taken) bool {
+func (e *Executor) hasToRunAlone(taken waybill.Taken) bool {
 	return taken.Refusal == waybill.RefusedHere && taken.Row.LostRuns >= store.AloneAfter &&
-		w.registry.Receiver(taken.Row.Receiver) != nil
+		e.registry.Receiver(taken.Row.Receiver) != nil
 }
 
 // runAlone takes and runs a delivery while no other receiver runs in this worker, or
 // releases the row.
-func (w *Worker) runAlone(ctx context.Context, from *lane, refused waybill.Taken) (waybill.Taken, error) {
-	a := &w.alone
+func (e *Executor) runAlone(ctx context.Context, job Job, refused waybill.Taken) (waybill.Taken, error) {
+	a := &e.alone
 	select {
 	case a.lock <- struct{}{}:
 		defer func() { <-a.lock }()
 	default:
-		return w.runAloneLater(refused, 0)
+		return e.runAloneLater(refused, 0)
 	}
 	if left := time.Until(a.rest); left > 0 {
-		return w.runAloneLater(refused, left)
+		return e.runAloneLater(refused, left)
 	}
 	began := time.Now()
-	if w.running.Load() == 0 {
+	if e.running.Load() == 0 {
 		a.waits = 0
 	}
 	needs := allSlots
 	if a.waits == aloneWaits {
 		needs = oneSlot
 	}
-	slot := w.acquire(ctx, from, needs, aloneWait)
+	slot := e.acquire(ctx, e.slots.lane(job.Lane), needs, aloneWait)
 	if slot == nil {
 		a.waits = min(a.waits+1, aloneWaits)
 		a.rest = time.Now().Add(aloneRest * aloneWait)
-		return w.runAloneLater(refused, aloneRest*aloneWait)
+		return e.runAloneLater(refused, aloneRest*aloneWait)
 	}
-	defer w.deliveries.Done()
-	taken, _, err := w.takeAndRun(ctx, w.takesAlone, refused.Message, slot)
+	defer e.deliveries.Done()
+	taken, _, err := e.takeAndRun(ctx, e.takesAlone, job, slot)
 	if slot.delayedOthers {
 		a.rest = time.Now().Add(aloneRest * time.Since(began))
 	}
@@ -73,9 +73,9 @@ func (w *Worker) runAlone(ctx context.Context, from *lane, refused waybill.Taken
 
 // awaitOutcome keeps the slots after a run alone. If the next run ended the process before the
 // outcome is recorded, the row would fail. The wait is limited, because the row may be locked.
-func (w *Worker) awaitOutcome(recorded <-chan struct{}) {
-	if w.config.Backend == nil {
-		<-recorded // see Deliver
+func (e *Executor) awaitOutcome(recorded <-chan struct{}) {
+	if !e.config.OwnQueues {
+		<-recorded // the caller would wait for it anyway
 	}
 	select {
 	case <-recorded:
@@ -83,10 +83,10 @@ func (w *Worker) awaitOutcome(recorded <-chan struct{}) {
 	}
 }
 
-func (w *Worker) runAloneLater(refused waybill.Taken, delay time.Duration) (waybill.Taken, error) {
+func (e *Executor) runAloneLater(refused waybill.Taken, delay time.Duration) (waybill.Taken, error) {
 	delay = max(delay, aloneDelay)
-	log := w.log.With("delivery_id", refused.Message.DeliveryID, "receiver", refused.Row.Receiver)
-	w.logUnable(log, "delivery has lost runs, and is waiting until it can run alone", refused.Row.Receiver, delay)
-	w.releaseLater(log, refused.Message, delay)
+	log := e.log.With("delivery_id", refused.Message.DeliveryID, "receiver", refused.Row.Receiver)
+	e.logUnable(log, "delivery has lost runs, and is waiting until it can run alone", refused.Row.Receiver, delay)
+	e.releaseLater(log, refused.Message, delay)
 	return waybill.Taken{}, nil
 }

@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -28,8 +28,8 @@ const (
 // readPeers returns the rows of all relays and workers. Messages arrive in bursts, and the previous copy can be missing
 // or hours old, so slots wait for a read that another one has begun. If that read is slow, they make do with the
 // previous copy, because they have other deliveries to run.
-func (w *Worker) readPeers() []store.Process {
-	p := &w.peers
+func (e *Executor) readPeers() []store.Process {
+	p := &e.peers
 	p.mu.Lock()
 	if ready := p.ready; time.Since(p.readAt) < peersKnownFor {
 		p.mu.Unlock()
@@ -38,14 +38,14 @@ func (w *Worker) readPeers() []store.Process {
 		defer p.mu.Unlock()
 		return p.all
 	}
-	waiting, endWait := context.WithTimeout(w.stopping, peersWait)
+	waiting, endWait := context.WithTimeout(e.stopping, peersWait)
 	defer endWait()
 	p.readAt, p.ready = time.Now(), waiting.Done()
 	p.mu.Unlock()
 
-	ctx, cancel := context.WithTimeout(w.stopping, peersKnownFor)
+	ctx, cancel := context.WithTimeout(e.stopping, peersKnownFor)
 	defer cancel()
-	all, _ := w.store.Processes(ctx) // takes report a database that fails
+	all, _ := e.store.Processes(ctx) // takes report a database that fails
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.all = all
@@ -54,14 +54,14 @@ func (w *Worker) readPeers() []store.Process {
 
 // undeclaredDelay returns the delay for a row whose receiver this worker lacks. A row can meet many such workers
 // before it reaches a canary, so the delay is short while a running worker has the receiver.
-func (w *Worker) undeclaredDelay(receiver string) time.Duration {
-	all := w.readPeers()
+func (e *Executor) undeclaredDelay(receiver string) time.Duration {
+	all := e.readPeers()
 	var now time.Time // by the database's clock
 	for _, p := range all {
 		now = clock.Latest(now, p.SeenAt)
 	}
 	for _, p := range all {
-		servesLane := slices.ContainsFunc(p.Lanes, func(lane string) bool { return slices.Contains(w.config.Lanes, lane) })
+		servesLane := slices.ContainsFunc(p.Lanes, func(lane string) bool { return slices.Contains(e.config.Lanes, lane) })
 		running := p.Kind == "worker" && now.Sub(p.SeenAt) <= heartbeat.Alive
 		if running && servesLane && slices.Contains(p.Receivers, receiver) {
 			return canaryDelay
@@ -71,11 +71,11 @@ func (w *Worker) undeclaredDelay(receiver string) time.Duration {
 }
 
 // reportOtherStore warns once of each relay that sends the messages of another store to this queue.
-func (w *Worker) reportOtherStore(taken waybill.Taken) {
-	if relay := taken.Message.ClaimedBy; w.isOfAnotherStore(taken) && w.reports.ForeignRelay(relay) {
-		w.log.Warn("another store uses the same queue, so the deliveries of both are late: give each its own queue",
+func (e *Executor) reportOtherStore(taken waybill.Taken) {
+	if relay := taken.Message.ClaimedBy; e.isOfAnotherStore(taken) && e.reports.ForeignRelay(relay) {
+		e.log.Warn("another store uses the same queue, so the deliveries of both are late: give each its own queue",
 			"other_relay", relay)
-		heartbeat.Soon(w.store)
+		heartbeat.Soon(e.store)
 	}
 }
 
@@ -83,7 +83,7 @@ func (w *Worker) reportOtherStore(taken waybill.Taken) {
 // this store has never made the claim. But that is also true after a failover, a restore or a prune. So the claim
 // must be new, and from a relay that the store does not list. If the row is missing, the claim must also be newer than
 // this worker, because a relay may have stopped and its row may have been pruned while no worker ran.
-func (w *Worker) isOfAnotherStore(taken waybill.Taken) bool {
+func (e *Executor) isOfAnotherStore(taken waybill.Taken) bool {
 	message := taken.Message
 	neverMade := taken.Refusal == waybill.RefusedMissing ||
 		(taken.Refusal != waybill.RefusedUnexplained && message.ClaimedAt.After(taken.Row.ClaimedAt))
@@ -91,8 +91,8 @@ func (w *Worker) isOfAnotherStore(taken waybill.Taken) bool {
 	if !neverMade || !isRelay || time.Since(message.ClaimedAt) > time.Minute {
 		return false
 	}
-	all := w.readPeers()
-	precedesClaim := func(p store.Process) bool { return p.ID == w.id && !p.StartedAt.After(message.ClaimedAt) }
+	all := e.readPeers()
+	precedesClaim := func(p store.Process) bool { return p.ID == e.id && !p.StartedAt.After(message.ClaimedAt) }
 	if taken.Refusal == waybill.RefusedMissing && !slices.ContainsFunc(all, precedesClaim) {
 		return false
 	}

@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -36,16 +36,16 @@ var errAbandoned = errors.New("the receiver did not return")
 
 // extend keeps the lease of a run until stop is called. A run whose timeout fits into its lease needs that only if it
 // continues after ctx has ended. An earlier extension would make a REPEATABLE READ transaction of the run fail.
-func (w *Worker) extend(ctx context.Context, taken waybill.Taken, receiver *waybill.Receiver) (stop func()) {
+func (e *Executor) extend(ctx context.Context, taken waybill.Taken, receiver *waybill.Receiver) (stop func()) {
 	d := taken.Delivery
 	keeping, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	kept := make(chan struct{})
 	keep := func() {
 		defer close(kept)
-		log := quiet.Logger(w.logOf(d)) // an outage can fail an extension every second
-		taken.Lease.Keep(keeping, w.store, func(err error) {
-			if w.config.Hooks.Extended != nil {
-				w.hook("Extended", func() { w.config.Hooks.Extended(d, err) })
+		log := quiet.Logger(e.logOf(d)) // an outage can fail an extension every second
+		taken.Lease.Keep(keeping, e.store, func(err error) {
+			if e.config.Hooks.Extended != nil {
+				e.hook("Extended", func() { e.config.Hooks.Extended(d, err) })
 			}
 			if err != nil {
 				log.Warn("lease not extended", "error", err)
@@ -80,7 +80,7 @@ func (w *Worker) extend(ctx context.Context, taken waybill.Taken, receiver *wayb
 }
 
 // awaitReceiver returns the result of a guard. d is the delivery as it was before the run.
-func (w *Worker) awaitReceiver(ctx context.Context, r *result, d waybill.Delivery, ended <-chan error) error {
+func (e *Executor) awaitReceiver(ctx context.Context, r *result, d waybill.Delivery, ended <-chan error) error {
 	began := time.Now()
 	select {
 	case err := <-ended:
@@ -94,23 +94,23 @@ func (w *Worker) awaitReceiver(ctx context.Context, r *result, d waybill.Deliver
 		case err := <-ended:
 			return err
 		case <-late:
-			w.logOf(r.delivery).Warn("receiver is still running after its context has ended, and keeps its slot",
+			e.logOf(r.delivery).Warn("receiver is still running after its context has ended, and keeps its slot",
 				"error", context.Cause(ctx))
 		case <-over:
 			r.endTransaction() // first, because its locks block the database in SQLite
 			err := fmt.Errorf("%w within %s after its context ended", errAbandoned, overrun)
-			if runs := w.hangingRuns(d) + 1; runs >= mostHanging {
+			if runs := e.hangingRuns(d) + 1; runs >= mostHanging {
 				err = waybill.Permanent(fmt.Errorf("%w, and %d of its runs are hanging", err, runs))
 			}
-			w.abandon(r, d, result{took: time.Since(began), failure: failureOf(ctx, err)})
-		case <-w.leaving:
-			if w.driver.HasOneWriter() {
+			e.abandon(r, d, result{took: time.Since(began), failure: failureOf(ctx, err)})
+		case <-e.leaving:
+			if e.driver.HasOneWriter() {
 				r.endTransaction()
 			}
-			w.abandon(r, d, result{took: time.Since(began), release: true, delay: exitWait})
+			e.abandon(r, d, result{took: time.Since(began), release: true, delay: exitWait})
 		}
 	}
-	defer w.reports.Hanging(d.Receiver, d.ID)() // no row shows the run any more
+	defer e.reports.Hanging(d.Receiver, d.ID)() // no row shows the run any more
 	select {
 	case err := <-ended:
 		return err
@@ -129,8 +129,8 @@ func (r *result) endTransaction() {
 
 // hangingRuns counts the earlier runs of a delivery that still hold a slot. Each was abandoned at least a minute ago, so
 // the heartbeats have them.
-func (w *Worker) hangingRuns(d waybill.Delivery) (runs int) {
-	for _, p := range w.readPeers() {
+func (e *Executor) hangingRuns(d waybill.Delivery) (runs int) {
+	for _, p := range e.readPeers() {
 		if p.Queue == nil || p.SeenAt.Before(d.ClaimedAt.Add(leastOverrun-heartbeat.Alive)) {
 			continue
 		}
@@ -144,20 +144,20 @@ func (w *Worker) hangingRuns(d waybill.Delivery) (runs int) {
 }
 
 // abandon records an outcome for a run whose receiver has not returned.
-func (w *Worker) abandon(r *result, d waybill.Delivery, outcome result) {
+func (e *Executor) abandon(r *result, d waybill.Delivery, outcome result) {
 	r.stopExtending()
 	outcome.receiver, outcome.delivery, outcome.lease = r.receiver, &d, r.lease
 	outcome.expires = r.expires
-	r.abandoned = w.ack(outcome)
+	r.abandoned = e.ack(outcome)
 }
 
 // recordLate records the success of an abandoned run, and reports whether its row has accepted that.
-func (w *Worker) recordLate(r *result) bool {
+func (e *Executor) recordLate(r *result) bool {
 	if r.failure == nil && r.receiver.RunTx == nil {
 		<-r.abandoned
 		tries := 0
-		record.Repeat(w.writes, func() bool {
-			err := port.Of(w.store).RelayTransaction(w.writes, func(ctx context.Context, _ any, in store.Store) error {
+		record.Repeat(e.writes, func() bool {
+			err := port.Of(e.store).RelayTransaction(e.writes, func(ctx context.Context, _ any, in store.Store) error {
 				return ackLate(ctx, in, r)
 			})
 			r.committed = err == nil
@@ -166,8 +166,8 @@ func (w *Worker) recordLate(r *result) bool {
 		})
 	}
 	if r.committed {
-		w.logOf(r.delivery).Info("the receiver has succeeded after all, so the delivery doesn't run again")
-		w.acked(*r, success(r.delivery))
+		e.logOf(r.delivery).Info("the receiver has succeeded after all, so the delivery doesn't run again")
+		e.acked(*r, success(r.delivery))
 	}
 	return r.committed
 }

@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -93,12 +93,12 @@ func (l *lifetime) enter() bool {
 }
 
 // background finishes a delivery after its slot. It waits while too many are not finished.
-func (w *Worker) background(finish func()) { w.backgroundWithin(w.unacked, finish) }
+func (e *Executor) background(finish func()) { e.backgroundWithin(e.unacked, finish) }
 
 // backgroundWithin is background with another limit.
-func (w *Worker) backgroundWithin(limit chan struct{}, finish func()) {
+func (e *Executor) backgroundWithin(limit chan struct{}, finish func()) {
 	limit <- struct{}{}
-	w.deliveries.Go(func() {
+	e.deliveries.Go(func() {
 		defer func() { <-limit }()
 		finish()
 	})
@@ -114,48 +114,48 @@ func (l *lifetime) awaitDeliveries() {
 
 // drain lets receivers finish and then cancels them. done has the result when the last
 // outcome is recorded. The time of each step is limited.
-func (w *Worker) drain(done <-chan error) error {
-	if err, ok := receive(done, w.config.Drain); ok {
+func (e *Executor) drain(done <-chan error) error {
+	if err, ok := receive(done, e.config.Drain); ok {
 		return err
 	}
-	w.cancelRuns(waybill.ErrStopping)
+	e.cancelRuns(waybill.ErrStopping)
 	if err, ok := receive(done, returnWait); ok {
 		return err
 	}
-	if n := w.running.Load(); n > 0 {
-		return w.leave(n)
+	if n := e.running.Load(); n > 0 {
+		return e.leave(n)
 	}
 	if err, ok := receive(done, writeWait); ok {
 		return err
 	}
-	w.cancelWrite()
+	e.cancelWrite()
 	if err, ok := receive(done, closeWait); ok {
 		return err
 	}
-	w.log.Warn("stopped although the database or the queue did not answer, unfinished deliveries wait for their leases")
+	e.log.Warn("stopped although the database or the queue did not answer, unfinished deliveries wait for their leases")
 	return nil
 }
 
 // leave releases the rows of n receivers that have not returned. Otherwise each would wait for its lease and count as a
 // lost run, so that a few deploys would fail it as a crash. Only the exit of the process ends these receivers, so the
 // release has a delay, and the error tells the program to exit.
-func (w *Worker) leave(n int64) error {
-	close(w.leaving)
-	for end := time.Now().Add(leaveWait); w.holdsRows() && time.Now().Before(end); {
+func (e *Executor) leave(n int64) error {
+	close(e.leaving)
+	for end := time.Now().Add(leaveWait); e.holdsRows() && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
 	}
 	const text = "%s did not return after being cancelled: exit the process now, because "
 	receivers := words.Count(n, "receiver", "receivers")
-	if w.holdsRows() || w.stranded.Load() {
+	if e.holdsRows() || e.stranded.Load() {
 		return fmt.Errorf(text+"the deliveries start again, at the latest when their leases end", receivers)
 	}
-	w.left.Store(true)
+	e.left.Store(true)
 	return fmt.Errorf(text+"the deliveries start again in %s", receivers, exitWait)
 }
 
 // holdsRows reports whether the outcome of a run has yet to be recorded.
-func (w *Worker) holdsRows() bool {
-	for range w.held.Range {
+func (e *Executor) holdsRows() bool {
+	for range e.held.Range {
 		return true
 	}
 	return false

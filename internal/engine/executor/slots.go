@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -202,38 +202,38 @@ func (s *slots) takesAtMost(n int) bool {
 }
 
 // acquire waits for the slot of a take, and returns nil if it gets none. Otherwise Run waits until
-// the caller calls w.deliveries.Done.
-func (w *Worker) acquire(ctx context.Context, l *lane, needs need, wait time.Duration) *ticket {
-	if ctx.Err() != nil || !w.enter() {
+// the caller calls e.deliveries.Done.
+func (e *Executor) acquire(ctx context.Context, l *lane, needs need, wait time.Duration) *ticket {
+	if ctx.Err() != nil || !e.enter() {
 		return nil
 	}
-	t := w.slots.ask(l, needs)
-	if !w.await(ctx, t, wait) {
-		w.slots.leave(t)
-		w.deliveries.Done()
+	t := e.slots.ask(l, needs)
+	if !e.await(ctx, t, wait) {
+		e.slots.leave(t)
+		e.deliveries.Done()
 		return nil
 	}
 	return t
 }
 
 // await reports whether a ticket gets its slot in time, and before ctx ends or the worker stops.
-func (w *Worker) await(ctx context.Context, t *ticket, wait time.Duration) bool {
+func (e *Executor) await(ctx context.Context, t *ticket, wait time.Duration) bool {
 	end := time.Now().Add(wait)
 	for len(t.granted) == 0 && time.Now().Before(end) {
 		select {
 		case <-t.granted:
-			return w.stopping.Err() == nil
-		case <-w.stopping.Done():
+			return e.stopping.Err() == nil
+		case <-e.stopping.Done():
 			return false
 		case <-ctx.Done():
 			return false
 		case <-time.After(min(slowAfter, time.Until(end))): // a party may have become slow
-			w.slots.mu.Lock()
-			w.slots.assign()
-			w.slots.mu.Unlock()
+			e.slots.mu.Lock()
+			e.slots.assign()
+			e.slots.mu.Unlock()
 		}
 	}
-	return len(t.granted) > 0 && w.stopping.Err() == nil
+	return len(t.granted) > 0 && e.stopping.Err() == nil
 }
 
 func without(tickets []*ticket, t *ticket) []*ticket {

@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -21,41 +21,41 @@ const (
 )
 
 // poolIsStuck watches a pool for up to a second if it has only just become full, because nothing is known about it yet.
-func (w *Worker) poolIsStuck(d *waybill.Delivery) bool {
+func (e *Executor) poolIsStuck(d *waybill.Delivery) bool {
 	for {
-		fullSince := w.driver.PoolFullSince()
+		fullSince := e.driver.PoolFullSince()
 		if fullSince.IsZero() {
 			return false
 		}
-		if last := w.driver.PoolActivity().HandedOutAt; last.After(fullSince) {
+		if last := e.driver.PoolActivity().HandedOutAt; last.After(fullSince) {
 			return time.Since(last) >= stuckAfter
 		}
-		if time.Since(fullSince) >= min(time.Second, d.Lease/100) || !clock.Sleep(w.stopping, 20*time.Millisecond) {
+		if time.Since(fullSince) >= min(time.Second, d.Lease/100) || !clock.Sleep(e.stopping, 20*time.Millisecond) {
 			return true
 		}
 	}
 }
 
 // excuseTimeout excuses a run that has timed out, if a wait for the pool has timed out since the run began.
-func (w *Worker) excuseTimeout(r *result, began time.Time) {
+func (e *Executor) excuseTimeout(r *result, began time.Time) {
 	f := r.failure
 	if !f.timedOut || f.Deferred || r.delivery.MaxAttempts == 1 {
 		return
 	}
-	if !w.driver.PoolFullSince().IsZero() {
+	if !e.driver.PoolFullSince().IsZero() {
 		// An Outbox doesn't wait for its handler after a timeout, so the pool may not have counted that wait yet.
 		time.Sleep(50 * time.Millisecond)
 	}
-	if w.driver.PoolActivity().TimedOutAt.After(began) {
+	if e.driver.PoolActivity().TimedOutAt.After(began) {
 		f.Text = "the connection pool was full: " + f.Text
 		r.deferOverload(f)
 	}
 }
 
 // deferOnlyAttempt keeps a delivery from starting while the pool is stuck, if it may start only once. An OnTx receiver
-// waits for its connection anyway, and an Outbox needs none.
-func (w *Worker) deferOnlyAttempt(ctx context.Context, r *result) bool {
-	if r.delivery.MaxAttempts > 1 || r.receiver.RunTx != nil || w.registry.Lanes()[r.receiver.Lane].External || !w.poolIsStuck(r.delivery) {
+// waits for its connection anyway.
+func (e *Executor) deferOnlyAttempt(ctx context.Context, r *result) bool {
+	if r.delivery.MaxAttempts > 1 || r.receiver.RunTx != nil || e.config.hasTasks(r.receiver.Lane) || !e.poolIsStuck(r.delivery) {
 		return false
 	}
 	if r.skipIfLate(ctx) {

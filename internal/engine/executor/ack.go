@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -25,31 +25,31 @@ const (
 
 // ack records how a run ended. It works in the background, so that the slot does not wait
 // for the commit. It returns a channel that is closed when it is done.
-func (w *Worker) ack(r result) <-chan struct{} {
+func (e *Executor) ack(r result) <-chan struct{} {
 	if r.abandoned != nil {
 		return r.abandoned
 	}
-	w.applyDeferral(r)
+	e.applyDeferral(r)
 	done := make(chan struct{})
-	stopKeeping := w.keepLease(r)
-	write := w.writeOf(r)
-	limit := w.unacked
+	stopKeeping := e.keepLease(r)
+	write := e.writeOf(r)
+	limit := e.unacked
 	if write.FiresEvent() {
-		limit = w.unfired
+		limit = e.unfired
 	}
-	w.backgroundWithin(limit, func() {
+	e.backgroundWithin(limit, func() {
 		defer close(done)
 		defer stopKeeping()
-		defer w.held.Delete(keyOf(r.delivery.Claim()))
+		defer e.held.Delete(keyOf(r.delivery.Claim()))
 		switch {
 		case r.committed:
-			w.acked(r, success(r.delivery))
+			e.acked(r, success(r.delivery))
 		case r.lost:
-			w.lost(r)
+			e.lost(r)
 		case r.release:
-			w.releaseRun(r)
+			e.releaseRun(r)
 		default:
-			w.record(r, write)
+			e.record(r, write)
 		}
 	})
 	return done
@@ -57,13 +57,13 @@ func (w *Worker) ack(r result) <-chan struct{} {
 
 // keepLease extends the lease of a finished run until stop is called, because an outcome can wait for longer than a
 // lease, as behind a lock on the history. Most outcomes are recorded before the first extension.
-func (w *Worker) keepLease(r result) (stop func()) {
-	ctx, cancel := context.WithCancel(w.writes)
+func (e *Executor) keepLease(r result) (stop func()) {
+	ctx, cancel := context.WithCancel(e.writes)
 	keeping := time.AfterFunc(time.Until(r.lease.Deadline())/2, func() {
 		for again := true; again; again = clock.Sleep(ctx, r.delivery.Lease/4) {
-			w.extending <- struct{}{} // otherwise a locked table would cost a connection for each finished run
-			_, _ = w.store.Extend(ctx, r.delivery.Claim(), r.delivery.Lease)
-			<-w.extending
+			e.extending <- struct{}{} // otherwise a locked table would cost a connection for each finished run
+			_, _ = e.store.Extend(ctx, r.delivery.Claim(), r.delivery.Lease)
+			<-e.extending
 		}
 	})
 	return func() {
@@ -81,55 +81,55 @@ func shortAnswer(d *waybill.Delivery) string {
 }
 
 // releaseRun releases the row of a run that does not count as an attempt.
-func (w *Worker) releaseRun(r result) {
+func (e *Executor) releaseRun(r result) {
 	d := r.delivery
-	log := w.logOf(d)
+	log := e.logOf(d)
 	if r.err != nil {
-		w.logUnable(log.With("error", r.err), "receiver did not run, row released", d.Receiver, r.delay)
+		e.logUnable(log.With("error", r.err), "receiver did not run, row released", d.Receiver, r.delay)
 	} else {
 		log.Info("run cancelled by the stop, row released", "took", r.took.Round(time.Millisecond).String())
 	}
 	release := record.Release(d.Claim(), r.delay, r.err)
 	release.Ran = r.err == nil
-	w.awaitRelease(log, release)
+	e.awaitRelease(log, release)
 }
 
 // writeOf returns the outcome of a run, as record sends it.
-func (w *Worker) writeOf(r result) *record.Write {
+func (e *Executor) writeOf(r result) *record.Write {
 	if r.expired {
 		return &record.Write{Ack: r.expiry()}
 	}
 	endedAt := r.delivery.ClaimedAt.Add(r.took) // by the database's clock
 	write := &record.Write{Ack: outcome(r.receiver, r.delivery, r.failure, endedAt, rand.Float64()), Receiver: r.receiver}
-	write.Postpone = w.postponement(r)
+	write.Postpone = e.postponement(r)
 	if !r.expires.IsZero() { // a longer wait would only delay the cancel, and hold up an ordered key
 		write.Wait = min(write.Wait, max(0, time.Until(r.expires)))
 	}
 	return write
 }
 
-func (w *Worker) record(r result, write *record.Write) {
+func (e *Executor) record(r result, write *record.Write) {
 	d := r.delivery
-	write.Withheld = w.awaitTick(r) // otherwise the measured length of a run, and so the advised slots, would include it
-	w.write(write, func() bool { return true })
+	write.Withheld = e.awaitTick(r) // otherwise the measured length of a run, and so the advised slots, would include it
+	e.write(write, func() bool { return true })
 	switch {
 	case write.Err != nil:
-		w.logOf(d).Error("outcome not recorded, the delivery runs again after its lease",
+		e.logOf(d).Error("outcome not recorded, the delivery runs again after its lease",
 			"status", write.Status, "error", write.Err)
-	case r.uncertain && w.succeeded(d):
-		w.acked(r, success(d))
+	case r.uncertain && e.succeeded(d):
+		e.acked(r, success(d))
 	case write.Lost:
-		w.lost(r)
+		e.lost(r)
 	default:
-		w.acked(r, write.Ack)
-		w.pauseReceiver(r, write.Ack)
+		e.acked(r, write.Ack)
+		e.pauseReceiver(r, write.Ack)
 	}
 }
 
-// postponement returns for how long a run defers its key. An Outbox defers only single tasks.
-func (w *Worker) postponement(r result) time.Duration {
+// postponement returns for how long a run defers its key.
+func (e *Executor) postponement(r result) time.Duration {
 	f := r.failure
-	if f == nil || !f.Deferred || f.Permanent || f.Cancelled || f.excused || w.registry.Lanes()[r.receiver.Lane].External {
+	if f == nil || !f.Deferred || f.Permanent || f.Cancelled || f.excused || e.config.hasTasks(r.receiver.Lane) {
 		return 0
 	}
 	return min(r.failure.Wait, longestPause)
@@ -150,64 +150,64 @@ func outcome(receiver *waybill.Receiver, d *waybill.Delivery, f *failure, endedA
 }
 
 // write repeats an outcome or a release until it is done, again returns false, or runs are cancelled.
-func (w *Worker) write(write *record.Write, again func() bool) {
+func (e *Executor) write(write *record.Write, again func() bool) {
 	try := func() bool {
 		if write.FiresEvent() {
-			w.writeWithEvent(write)
+			e.writeWithEvent(write)
 		} else {
-			_, _ = w.records.do(write) // the write has its own error
+			_, _ = e.records.do(write) // the write has its own error
 		}
 		return write.Done || !again()
 	}
-	record.Repeat(w.runs, try)
+	record.Repeat(e.runs, try)
 	// A stop still waits for a lock on the row of a run, because the run's last extension can hold it for a moment.
-	locked := func() bool { return write.ClaimedBy == w.id && errors.Is(write.Err, record.ErrLocked) }
-	if w.runs.Err() != nil && locked() {
-		record.Repeat(w.writes, func() bool { return try() || !locked() })
+	locked := func() bool { return write.ClaimedBy == e.id && errors.Is(write.Err, record.ErrLocked) }
+	if e.runs.Err() != nil && locked() {
+		record.Repeat(e.writes, func() bool { return try() || !locked() })
 	}
 }
 
 // writeWithEvent doesn't join the other outcomes, because they must not wait for the event.
-func (w *Worker) writeWithEvent(write *record.Write) {
-	w.events.Send(w.writes, w.store, write)
+func (e *Executor) writeWithEvent(write *record.Write) {
+	e.events.Send(e.writes, e.store, write)
 	if !write.Done && !errors.Is(write.Err, record.ErrLocked) {
-		w.failures.Warn("failure and its event not recorded, trying again",
+		e.failures.Warn("failure and its event not recorded, trying again",
 			"delivery_id", write.DeliveryID, "event", write.Receiver.OnFailure, "error", write.Err)
 	}
 }
 
-func (w *Worker) writeBatch(writes []*record.Write) ([]struct{}, error) {
-	record.Send(w.writes, w.store, writes)
+func (e *Executor) writeBatch(writes []*record.Write) ([]struct{}, error) {
+	record.Send(e.writes, e.store, writes)
 	failed := slices.DeleteFunc(slices.Clone(writes), func(write *record.Write) bool {
 		return write.Done || write.IsRelease() || errors.Is(write.Err, record.ErrLocked)
 	})
 	if len(failed) > 0 {
-		w.failures.Warn("outcomes not recorded, trying again", "outcomes", len(failed), "error", failed[0].Err)
+		e.failures.Warn("outcomes not recorded, trying again", "outcomes", len(failed), "error", failed[0].Err)
 	}
 	return make([]struct{}, len(writes)), nil
 }
 
 // succeeded reports whether the row has the success of a run, although its commit returned
 // an error. The answer of a commit can be lost.
-func (w *Worker) succeeded(d *waybill.Delivery) bool {
-	rows, err := w.store.Lookup(w.writes, []int64{d.ID})
+func (e *Executor) succeeded(d *waybill.Delivery) bool {
+	rows, err := e.store.Lookup(e.writes, []int64{d.ID})
 	return err == nil && len(rows) == 1 && rows[0].Status == waybill.Succeeded && rows[0].Message.Equal(d.Claim())
 }
 
 // acked counts and logs an outcome that is recorded.
-func (w *Worker) acked(r result, ack store.Ack) {
+func (e *Executor) acked(r result, ack store.Ack) {
 	d := r.delivery
-	if w.config.Hooks.Acked != nil {
-		w.hook("Acked", func() { w.config.Hooks.Acked(d, ack) })
+	if e.config.Hooks.Acked != nil {
+		e.hook("Acked", func() { e.config.Hooks.Acked(d, ack) })
 	}
-	w.tally.Add(record.Tally(d.Receiver, ack))
+	e.tally.Add(record.Tally(d.Receiver, ack))
 	if ack.Status == waybill.Succeeded {
-		if w.log.Enabled(w.runs, slog.LevelDebug) {
-			w.logOf(d).Debug("delivery succeeded")
+		if e.log.Enabled(e.runs, slog.LevelDebug) {
+			e.logOf(d).Debug("delivery succeeded")
 		}
 		return
 	}
-	log := w.logOf(d)
+	log := e.logOf(d)
 	switch ack.Status {
 	case waybill.Failed:
 		log.Error("delivery failed for good", "error", ack.Error)
@@ -235,34 +235,34 @@ func (w *Worker) acked(r result, ack store.Ack) {
 }
 
 // lost reports an outcome that was not recorded, because another claim has the row.
-func (w *Worker) lost(r result) {
+func (e *Executor) lost(r result) {
 	d := r.delivery
-	if w.config.Hooks.Lost != nil {
-		w.hook("Lost", func() { w.config.Hooks.Lost(d) })
+	if e.config.Hooks.Lost != nil {
+		e.hook("Lost", func() { e.config.Hooks.Lost(d) })
 	}
-	w.logOf(d).Warn("lease lost, outcome not recorded: the worker could not extend it in time, or an operator freed the run",
+	e.logOf(d).Warn("lease lost, outcome not recorded: the worker could not extend it in time, or an operator freed the run",
 		"lease", d.Lease.String(), "took", r.took.Round(time.Millisecond).String())
 }
 
 // pauseReceiver pauses the receiver of a deferral, so that its other deliveries do not
 // meet the same limit. With targets, store.Ack.Postpone concerns only one key.
-func (w *Worker) pauseReceiver(r result, ack store.Ack) {
+func (e *Executor) pauseReceiver(r result, ack store.Ack) {
 	if !ack.Deferred || r.expired || r.failure.excused || r.delivery.Target != "" || r.receiver.Targets != nil {
 		return
 	}
 	reason := fmt.Sprintf("delivery %d: %s", r.delivery.ID, ack.Error)
-	w.pause(r.receiver, min(r.failure.Wait, longestPause), store.Throttled, reason)
+	e.pause(r.receiver, min(r.failure.Wait, longestPause), store.Throttled, reason)
 }
 
 // pause pauses a receiver. A failure is logged by the batch, and the next delivery asks again.
-func (w *Worker) pause(receiver *waybill.Receiver, length time.Duration, cause, reason string) {
-	_, _ = w.pauses.do(store.PauseRequest{
-		Lane: receiver.Lane, Receiver: receiver.Key, For: length, By: w.id, Reason: reason, Cause: cause,
+func (e *Executor) pause(receiver *waybill.Receiver, length time.Duration, cause, reason string) {
+	_, _ = e.pauses.do(store.PauseRequest{
+		Lane: receiver.Lane, Receiver: receiver.Key, For: length, By: e.id, Reason: reason, Cause: cause,
 	})
 }
 
 // pauseBatch pauses each receiver once, for the longest time.
-func (w *Worker) pauseBatch(requests []store.PauseRequest) ([]struct{}, error) {
+func (e *Executor) pauseBatch(requests []store.PauseRequest) ([]struct{}, error) {
 	longest := map[string]store.PauseRequest{}
 	for _, request := range requests {
 		if request.For > longest[request.Receiver].For {
@@ -270,8 +270,8 @@ func (w *Worker) pauseBatch(requests []store.PauseRequest) ([]struct{}, error) {
 		}
 	}
 	for receiver, request := range longest {
-		if _, err := w.store.Pause(w.writes, request); err != nil {
-			w.log.Warn("receiver not paused", "receiver", receiver, "for", request.For.String(),
+		if _, err := e.store.Pause(e.writes, request); err != nil {
+			e.log.Warn("receiver not paused", "receiver", receiver, "for", request.For.String(),
 				"cause", request.Cause, "error", err)
 		}
 	}
@@ -280,10 +280,10 @@ func (w *Worker) pauseBatch(requests []store.PauseRequest) ([]struct{}, error) {
 
 // release frees the row of a message without a slot. It waits out only a short lock, as that of
 // a relay's claim.
-func (w *Worker) release(claim waybill.Message, delay time.Duration) error {
+func (e *Executor) release(claim waybill.Message, delay time.Duration) error {
 	write := record.Release(claim, delay, nil)
 	tries := 0
-	w.write(write, func() bool {
+	e.write(write, func() bool {
 		tries++
 		return tries < record.Tries && errors.Is(write.Err, record.ErrLocked)
 	})
@@ -291,25 +291,25 @@ func (w *Worker) release(claim waybill.Message, delay time.Duration) error {
 }
 
 // releaseLater frees a row without keeping the slot.
-func (w *Worker) releaseLater(log *slog.Logger, claim waybill.Message, delay time.Duration) {
-	w.releaseBecause(log, claim, delay, nil)
+func (e *Executor) releaseLater(log *slog.Logger, claim waybill.Message, delay time.Duration) {
+	e.releaseBecause(log, claim, delay, nil)
 }
 
 // releaseBecause is releaseLater with a reason for the row.
-func (w *Worker) releaseBecause(log *slog.Logger, claim waybill.Message, delay time.Duration, reason error) {
-	w.background(func() { w.awaitRelease(log, record.Release(claim, delay, reason)) })
+func (e *Executor) releaseBecause(log *slog.Logger, claim waybill.Message, delay time.Duration, reason error) {
+	e.background(func() { e.awaitRelease(log, record.Release(claim, delay, reason)) })
 }
 
 // awaitRelease repeats a release, because a taken row would otherwise count as a lost run. One
 // session can lock thousands of queued rows. So their messages are dropped when outcomes need the
 // room, and relays send them again.
-func (w *Worker) awaitRelease(log *slog.Logger, write *record.Write) {
-	w.write(write, func() bool {
-		return write.ClaimedBy == w.id || (w.stopping.Err() == nil && len(w.unacked) <= cap(w.unacked)/2)
+func (e *Executor) awaitRelease(log *slog.Logger, write *record.Write) {
+	e.write(write, func() bool {
+		return write.ClaimedBy == e.id || (e.stopping.Err() == nil && len(e.unacked) <= cap(e.unacked)/2)
 	})
 	if write.Err != nil {
 		if write.Ran {
-			w.stranded.Store(true)
+			e.stranded.Store(true)
 		}
 		log.Warn("row not released, it waits for its lease", "error", write.Err)
 	}

@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -41,14 +41,14 @@ func guard(what string, f func()) <-chan error {
 }
 
 // hook calls a hook. Its failure does not change the outcome.
-func (w *Worker) hook(name string, f func()) {
+func (e *Executor) hook(name string, f func()) {
 	if err := <-guard("hook", f); err != nil {
-		w.failures.Warn("hook failed", "hook", name, "error", err)
+		e.failures.Warn("hook failed", "hook", name, "error", err)
 	}
 }
 
 // protect returns a panic as an error with its stack, so that middlewares see it.
-func protect(run handler) handler {
+func protect(run Handler) Handler {
 	return func(ctx context.Context, d *waybill.Delivery) (err error) {
 		defer func() {
 			if value := recover(); value != nil {

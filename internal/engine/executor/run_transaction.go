@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -16,13 +16,13 @@ import (
 )
 
 // callInTransaction runs the receiver in the transaction that records its success.
-func (w *Worker) callInTransaction(ctx context.Context, r *result) {
+func (e *Executor) callInTransaction(ctx context.Context, r *result) {
 	if r.skipIfLate(ctx) {
 		return
 	}
 	ran := false
 	firstDeadline := r.lease.Deadline()
-	err := w.store.Transaction(ctx, r.receiver.TxType, func(ctx context.Context, tx any, in store.Store) error {
+	err := e.store.Transaction(ctx, r.receiver.TxType, func(ctx context.Context, tx any, in store.Store) error {
 		ran = true
 		switch tx := tx.(type) {
 		case *sql.Tx:
@@ -30,7 +30,7 @@ func (w *Worker) callInTransaction(ctx context.Context, r *result) {
 		case port.Disconnecter:
 			r.rollBack = func() { _ = tx.Disconnect() } // a broken connection is closed already
 		}
-		w.call(store.WithStore(ctx, in), r, func(ctx context.Context, d *waybill.Delivery) error {
+		e.call(store.WithStore(ctx, in), r, func(ctx context.Context, d *waybill.Delivery) error {
 			return r.receiver.RunTx(ctx, tx, d)
 		})
 		if r.abandoned != nil {
@@ -70,7 +70,7 @@ func (w *Worker) callInTransaction(ctx context.Context, r *result) {
 	switch {
 	case ran && isSerializationFailure(err) && !r.lease.Deadline().Equal(firstDeadline): // every such run would fail
 		r.failure.Text = "a run must end within its first lease above READ COMMITTED: declare a longer Lease: " + err.Error()
-	case !ran || !w.receiverCaused(err):
+	case !ran || !e.receiverCaused(err):
 		r.failure.excuse()
 	}
 }
@@ -81,8 +81,8 @@ func isSerializationFailure(err error) bool {
 }
 
 // receiverCaused reports whether a receiver that returned nil has made its transaction fail.
-func (w *Worker) receiverCaused(err error) bool {
-	return errors.Is(err, store.ErrTxUnusable) || (sqldb.KindOf(err).OfRequest() && w.databaseWorks())
+func (e *Executor) receiverCaused(err error) bool {
+	return errors.Is(err, store.ErrTxUnusable) || (sqldb.KindOf(err).OfRequest() && e.databaseWorks())
 }
 
 func disconnected(err error) bool {

@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -62,9 +62,9 @@ func (c withValues) Value(key any) any {
 
 // run runs the receiver. Its context has the values of ctx. It ends with the lease, with the
 // receiver's timeout, with an operator's cancel or when the worker stops.
-func (w *Worker) run(ctx context.Context, taken waybill.Taken, expires time.Time) result {
+func (e *Executor) run(ctx context.Context, taken waybill.Taken, expires time.Time, run Handler) result {
 	d := taken.Delivery
-	r := result{receiver: w.registry.Receiver(d.Receiver), delivery: d, lease: taken.Lease, expires: expires}
+	r := result{receiver: e.registry.Receiver(d.Receiver), delivery: d, lease: taken.Lease, expires: expires}
 	if d.Event.Name == "" {
 		const missing = "event %d is missing, as after an incomplete copy of the database: restore it and retry"
 		r.failure = &failure{Failure: record.Failure{Text: fmt.Sprintf(missing, d.Event.ID), Permanent: true}}
@@ -74,45 +74,48 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken, expires time.Time
 		r.skip(err)
 		return r
 	}
-	if w.deferOnlyAttempt(ctx, &r) {
+	if e.deferOnlyAttempt(ctx, &r) {
 		return r
 	}
 	if d.LostRuns >= store.AloneAfter {
-		w.logOf(d).Warn("delivery runs alone, because its last runs ended without an outcome", "lost_runs", d.LostRuns)
+		e.logOf(d).Warn("delivery runs alone, because its last runs ended without an outcome", "lost_runs", d.LostRuns)
 	}
-	if w.reports.CountKey(ctx, r.receiver, d) == heartbeat.ManyKeyless {
-		w.logOf(d).Warn("no event has had a key since this worker started: check Flow.Key, or flow.by in the file")
+	if e.reports.CountKey(ctx, r.receiver, d) == heartbeat.ManyKeyless {
+		e.logOf(d).Warn("no event has had a key since this worker started: check Flow.Key, or flow.by in the file")
 	}
-	if w.config.Hooks.Taken != nil {
-		w.hook("Taken", func() { w.config.Hooks.Taken(d, d.ClaimedAt.Sub(d.EnqueuedAt)) })
+	if e.config.Hooks.Taken != nil {
+		e.hook("Taken", func() { e.config.Hooks.Taken(d, d.ClaimedAt.Sub(d.EnqueuedAt)) })
 	}
-	ctx = hint.ForReceiver(withValues{w.runs, context.WithoutCancel(ctx)}, w.stopping.Done())
+	ctx = hint.ForReceiver(withValues{e.runs, context.WithoutCancel(ctx)}, e.stopping.Done())
 	ctx, endSpan := tracing.Run(ctx, r.receiver.Lane, taken)
 	ctx, stop := taken.Lease.Context(ctx)
 	defer stop()
-	// A run ends before its lease anyway, and the tasks of an Outbox have their own timeouts.
+	// A run ends before its lease anyway, and one without a limit must not see a deadline.
 	if timeout := r.receiver.Timeout; timeout != d.Lease && timeout != stored.Forever {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, waybill.ErrTimeout)
 		defer cancel()
 	}
-	ctx, stopWatching := w.cancels.watch(ctx, d)
+	ctx, stopWatching := e.cancels.watch(ctx, d)
 	defer stopWatching()
-	r.stopExtending = w.extend(ctx, taken, r.receiver)
+	r.stopExtending = e.extend(ctx, taken, r.receiver)
 	defer r.stopExtending()
 
 	began := time.Now()
 	if r.receiver.RunTx != nil {
-		w.callInTransaction(ctx, &r)
+		e.callInTransaction(ctx, &r)
 	} else {
-		w.call(store.WithStore(ctx, w.store), &r, r.receiver.Run)
+		if run == nil {
+			run = r.receiver.Run
+		}
+		e.call(store.WithStore(ctx, e.store), &r, run)
 	}
 	if r.err != nil {
 		endSpan(r.err)
 		return r
 	}
 	r.took = time.Since(began)
-	if r.abandoned != nil && !w.recordLate(&r) {
+	if r.abandoned != nil && !e.recordLate(&r) {
 		r.failure = failureOf(ctx, errAbandoned)
 	}
 	var err error
@@ -125,41 +128,39 @@ func (w *Worker) run(ctx context.Context, taken waybill.Taken, expires time.Time
 		if errors.Is(cause, waybill.ErrLeaseLost) && r.receiver.Timeout > d.Lease {
 			r.failure.excuse() // the lease was not extended
 		}
-		w.excuseTimeout(&r, began)
+		e.excuseTimeout(&r, began)
 		endSpan(r.failure)
 	}
-	if w.config.Hooks.Ran != nil {
-		w.hook("Ran", func() { w.config.Hooks.Ran(d, r.took, err) })
+	if e.config.Hooks.Ran != nil {
+		e.hook("Ran", func() { e.config.Hooks.Ran(d, r.took, err) })
 	}
 	return r
 }
 
 // logOf returns the logger for lines about a run. They have the same ids as those of its receiver.
-func (w *Worker) logOf(d *waybill.Delivery) *slog.Logger {
-	return waybill.LoggerFrom(d.Context(context.Background(), w.log))
+func (e *Executor) logOf(d *waybill.Delivery) *slog.Logger {
+	return waybill.LoggerFrom(d.Context(context.Background(), e.log))
 }
 
-type handler = func(context.Context, *waybill.Delivery) error
-
 // call calls the receiver inside the middlewares and the guard, and sets r.failure.
-func (w *Worker) call(ctx context.Context, r *result, receiver handler) {
+func (e *Executor) call(ctx context.Context, r *result, receiver Handler) {
 	d := r.delivery
 	if r.skipIfLate(ctx) {
 		return
 	}
-	w.running.Add(1)
-	defer w.running.Add(-1)
-	ctx = d.Context(ctx, w.log)
+	e.running.Add(1)
+	defer e.running.Add(-1)
+	ctx = d.Context(ctx, e.log)
 	run := protect(func(ctx context.Context, d *waybill.Delivery) error {
 		run := protect(receiver)
-		for _, middleware := range slices.Backward(w.config.Middleware) {
+		for _, middleware := range slices.Backward(e.config.Middleware) {
 			run = middleware(run)
 		}
 		return run(ctx, d)
 	})
 	before := *d // the receiver may change d at any time, even after it was abandoned
 	ended := guard("receiver", func() { r.failure = failureOf(ctx, run(ctx, d)) })
-	if err := w.awaitReceiver(ctx, r, before, ended); err != nil {
+	if err := e.awaitReceiver(ctx, r, before, ended); err != nil {
 		r.failure = failureOf(ctx, err)
 	}
 }

@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -20,65 +20,65 @@ import (
 const relayLag = time.Second
 
 // admit reports whether a delivery may run, and otherwise releases its row.
-func (w *Worker) admit(t *ticket, d *waybill.Delivery) bool {
-	if w.isDeferred(d) {
-		w.releaseTaken(t, d, 0)
+func (e *Executor) admit(t *ticket, d *waybill.Delivery) bool {
+	if e.isDeferred(d) {
+		e.releaseTaken(t, d, 0)
 		return false
 	}
-	started, full := w.slots.start(t, d)
+	started, full := e.slots.start(t, d)
 	if started {
 		return true
 	}
 	switch {
-	case full == fullParty{}, w.stopping.Err() != nil:
-		w.releaseTaken(t, d, 0)
+	case full == fullParty{}, e.stopping.Err() != nil:
+		e.releaseTaken(t, d, 0)
 	case full.isKey:
-		w.delayRow(t, d, full)
+		e.delayRow(t, d, full)
 	default:
-		w.pauseIfOthersWait(d, full) // first, because a relay can claim the row at once
-		w.releaseTaken(t, d, 0)
+		e.pauseIfOthersWait(d, full) // first, because a relay can claim the row at once
+		e.releaseTaken(t, d, 0)
 	}
 	return false
 }
 
-func (w *Worker) releaseTaken(t *ticket, d *waybill.Delivery, delay time.Duration) {
-	w.slots.leave(t)
-	w.held.Delete(keyOf(d.Claim()))
-	w.releaseLater(w.logOf(d), d.Claim(), delay)
+func (e *Executor) releaseTaken(t *ticket, d *waybill.Delivery, delay time.Duration) {
+	e.slots.leave(t)
+	e.held.Delete(keyOf(d.Claim()))
+	e.releaseLater(e.logOf(d), d.Claim(), delay)
 }
 
 // delayRow releases the row of a slow key. Until the row is due, claims send one row less of the key.
-func (w *Worker) delayRow(t *ticket, d *waybill.Delivery, full fullParty) {
+func (e *Executor) delayRow(t *ticket, d *waybill.Delivery, full fullParty) {
 	delay := min(full.length.Truncate(slowAfter), share.LongRun) // equal delays share a statement
-	w.releaseTaken(t, d, delay)
+	e.releaseTaken(t, d, delay)
 }
 
 // pauseIfOthersWait pauses a slow receiver, because that removes its messages from the queue. The pause
 // grows with the runs, because the others wait each time until these messages are released.
-func (w *Worker) pauseIfOthersWait(d *waybill.Delivery, full fullParty) {
-	receiver := w.registry.Receiver(d.Receiver)
-	if !w.othersWait(receiver) {
-		w.slots.excuse(d.Receiver)
+func (e *Executor) pauseIfOthersWait(d *waybill.Delivery, full fullParty) {
+	receiver := e.registry.Receiver(d.Receiver)
+	if !e.othersWait(receiver) {
+		e.slots.excuse(d.Receiver)
 		return
 	}
 	pause := min(max(full.length/4, relayLag), share.LongRun)
 	reason := fmt.Sprintf("%d runs hold their share of the %d slots, and take %s or more",
-		full.runs, w.config.Slots, full.length.Round(time.Millisecond))
-	log := w.logOf(d).With("error", reason)
-	w.logUnable(log, "receiver holds its share of the slots, so it is paused", d.Receiver, pause)
-	w.pause(receiver, pause, store.SlotsHeld, reason)
+		full.runs, e.config.Slots, full.length.Round(time.Millisecond))
+	log := e.logOf(d).With("error", reason)
+	e.logUnable(log, "receiver holds its share of the slots, so it is paused", d.Receiver, pause)
+	e.pause(receiver, pause, store.SlotsHeld, reason)
 }
 
 // othersWait reports whether other receivers of the lane may have queued or due deliveries.
-func (w *Worker) othersWait(receiver *waybill.Receiver) bool {
-	ctx, cancel := context.WithTimeout(w.stopping, share.BlockingRun)
+func (e *Executor) othersWait(receiver *waybill.Receiver) bool {
+	ctx, cancel := context.WithTimeout(e.stopping, share.BlockingRun)
 	defer cancel()
-	state, err := w.store.Lane(ctx, receiver.Lane)
+	state, err := e.store.Lane(ctx, receiver.Lane)
 	if err != nil {
-		return w.stopping.Err() == nil
+		return e.stopping.Err() == nil
 	}
-	own := w.registry.Keys(receiver.Key)
-	return slices.ContainsFunc(w.registry.Receivers(receiver.Lane), func(other *waybill.Receiver) bool {
+	own := e.registry.Keys(receiver.Key)
+	return slices.ContainsFunc(e.registry.Receivers(receiver.Lane), func(other *waybill.Receiver) bool {
 		paused := slices.ContainsFunc(state.Pauses, func(p store.Pause) bool { return p.Receiver == other.Key })
 		return !slices.Contains(own, other.Key) && !paused && !slices.Contains(state.Idle, other.Key)
 	})
@@ -89,19 +89,19 @@ type receiverKey struct{ receiver, key string }
 // applyDeferral stops the queued rows of a deferred key in this worker, before the run's slot is free. The
 // next claim stops them in all workers. Rows that relays send later may run, because an operator can end
 // a deferral.
-func (w *Worker) applyDeferral(r result) {
+func (e *Executor) applyDeferral(r result) {
 	d := r.delivery
-	length := w.postponement(r)
-	if length <= 0 || d.Target == "" || w.config.Backend == nil {
+	length := e.postponement(r)
+	if length <= 0 || d.Target == "" || !e.config.OwnQueues {
 		return
 	}
 	key := receiverKey{d.Receiver, d.Target}
 	sentBefore := d.ClaimedAt.Add(r.took + relayLag)
-	w.deferred.Store(key, sentBefore)
-	time.AfterFunc(length, func() { w.deferred.CompareAndDelete(key, sentBefore) })
+	e.deferred.Store(key, sentBefore)
+	time.AfterFunc(length, func() { e.deferred.CompareAndDelete(key, sentBefore) })
 }
 
-func (w *Worker) isDeferred(d *waybill.Delivery) bool {
-	sentBefore, found := w.deferred.Load(receiverKey{d.Receiver, d.Target})
+func (e *Executor) isDeferred(d *waybill.Delivery) bool {
+	sentBefore, found := e.deferred.Load(receiverKey{d.Receiver, d.Target})
 	return found && d.EnqueuedAt.Before(sentBefore.(time.Time))
 }

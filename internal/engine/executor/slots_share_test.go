@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/internal/base/share"
 )
 
@@ -18,7 +17,7 @@ func TestKeysOfAReceiverHaveOneShare(t *testing.T) {
 	reg := waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: "new", Event: "x", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	reg.Rename("old", "new")
-	s := newShares(Config{Backend: local.New(), Lanes: []string{waybill.DefaultLane}, Slots: 10}, reg)
+	s := newShares(Config{Policy: Policy{OwnQueues: true}, Lanes: []string{waybill.DefaultLane}, Slots: 10}, reg)
 	if n := len(s.lane(waybill.DefaultLane).receivers); n != 1 || s.receivers["old"] != s.receivers["new"] {
 		t.Errorf("the lane has %d shares, want one for both keys", n)
 	}
@@ -37,7 +36,7 @@ func TestABusyReceiverLeavesTheSpareSlots(t *testing.T) {
 		}
 		synctest.Test(t, func(t *testing.T) {
 			for slots := 1; slots <= 20; slots++ {
-				s := newShares(Config{Backend: local.New(), Lanes: lanes, Slots: slots}, reg)
+				s := newShares(Config{Policy: Policy{OwnQueues: true}, Lanes: lanes, Slots: slots}, reg)
 				for _, r := range s.receivers {
 					r.ended = time.Now()
 				}

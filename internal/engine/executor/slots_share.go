@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"slices"
@@ -99,18 +99,18 @@ func newShares(config Config, registry *waybill.Registry) shares {
 	s := shares{
 		size:      config.Slots,
 		direct:    &lane{},
-		unlimited: config.Unlimited && config.Backend == nil,
+		unlimited: config.Unlimited,
 		receivers: map[string]*receiverShare{},
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(config.Lanes))) {
 		receivers := registry.Receivers(name)
 		switch {
-		case config.Backend != nil && len(receivers) > 0:
+		case config.OwnQueues && len(receivers) > 0:
 			s.queues = append(s.queues, &lane{name: name})
 			for _, receiver := range receivers {
 				s.add(s.lane(name), receiver)
 			}
-		case s.unlimited && registry.Lanes()[name].External: // an Outbox, whose server chooses among its queues
+		case s.unlimited && config.hasTasks(name): // the caller chooses among its queues
 			for _, receiver := range receivers {
 				if receiver.Flow != nil {
 					s.add(s.direct, receiver)

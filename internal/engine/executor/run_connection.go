@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"slices"
@@ -25,17 +25,17 @@ type connectionRequest struct {
 
 var connectionsOf perstore.Values[*connections]
 
-// shareConnections sets w.connections if the store has a limit.
-func (w *Worker) shareConnections() (leave func()) {
-	room := w.driver.RoomForRuns()
-	lanes := slices.DeleteFunc(slices.Clone(w.config.Lanes), func(lane string) bool {
-		return !slices.ContainsFunc(w.registry.Receivers(lane), func(r *waybill.Receiver) bool { return r.RunTx != nil })
+// shareConnections sets e.connections if the store has a limit.
+func (e *Executor) shareConnections() (leave func()) {
+	room := e.driver.RoomForRuns()
+	lanes := slices.DeleteFunc(slices.Clone(e.config.Lanes), func(lane string) bool {
+		return !slices.ContainsFunc(e.registry.Receivers(lane), func(r *waybill.Receiver) bool { return r.RunTx != nil })
 	})
 	if room == 0 || len(lanes) == 0 {
 		return func() {}
 	}
-	c, leaveStore := connectionsOf.Join(w.store, func() *connections { return &connections{free: room, held: map[string]int{}} })
-	w.connections = c
+	c, leaveStore := connectionsOf.Join(e.store, func() *connections { return &connections{free: room, held: map[string]int{}} })
+	e.connections = c
 	c.change(func() {
 		for _, lane := range lanes {
 			c.held[lane] += 0
@@ -43,10 +43,10 @@ func (w *Worker) shareConnections() (leave func()) {
 	})
 	switch {
 	case room == 1 && len(lanes) > 1:
-		w.log.Warn("the OnTx receivers of all lanes share one connection: raise the store's MaxConns to keep the lanes apart")
-	case room < w.config.Slots:
-		w.log.Info("OnTx receivers can use only some of the slots: raise the store's MaxConns to run more at a time",
-			"runs", room, "slots", w.config.Slots)
+		e.log.Warn("the OnTx receivers of all lanes share one connection: raise the store's MaxConns to keep the lanes apart")
+	case room < e.config.Slots:
+		e.log.Info("OnTx receivers can use only some of the slots: raise the store's MaxConns to run more at a time",
+			"runs", room, "slots", e.config.Slots)
 	}
 	return func() { leaveStore() }
 }
@@ -90,22 +90,22 @@ func (c *connections) leave(request *connectionRequest) {
 
 // awaitConnection waits until the store has a connection for a run. It gives up after a hundredth of the lease,
 // because that is already running, and a longer wait would use up the receiver's time and so its attempts.
-func (w *Worker) awaitConnection(d *waybill.Delivery) (leave func(), ok bool) {
-	c, receiver := w.connections, w.registry.Receiver(d.Receiver)
+func (e *Executor) awaitConnection(d *waybill.Delivery) (leave func(), ok bool) {
+	c, receiver := e.connections, e.registry.Receiver(d.Receiver)
 	if c == nil || receiver.RunTx == nil {
 		return func() {}, true
 	}
 	request := &connectionRequest{receiver.Lane, make(chan struct{})}
 	c.change(func() { c.waiting = append(c.waiting, request) })
 	if !isClosed(request.granted) {
-		w.reports.ShortOfConnections(d.Receiver)
+		e.reports.ShortOfConnections(d.Receiver)
 	}
 	select {
 	case <-request.granted:
 		return func() { c.leave(request) }, true
 	case <-time.After(min(slotWait, d.Lease/100)):
-		w.logUnable(w.logOf(d), "all connections for OnTx receivers are in use, row released: raise MaxConns or --max-conns", d.Receiver, 0)
-	case <-w.stopping.Done():
+		e.logUnable(e.logOf(d), "all connections for OnTx receivers are in use, row released: raise MaxConns or --max-conns", d.Receiver, 0)
+	case <-e.stopping.Done():
 	}
 	c.leave(request)
 	return nil, false

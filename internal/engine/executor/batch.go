@@ -1,4 +1,4 @@
-package worker
+package executor
 
 import (
 	"context"
@@ -171,23 +171,23 @@ const (
 
 // takePace lets a take start without waiting for the round trip of another. But after instant runs
 // all slots return together, and one statement for all is faster.
-func (w *Worker) takePace(sent time.Time) (wait time.Duration, overlap bool) {
-	if ended := w.instantRun.Load(); ended != nil && time.Since(*ended) < instantFor {
+func (e *Executor) takePace(sent time.Time) (wait time.Duration, overlap bool) {
+	if ended := e.instantRun.Load(); ended != nil && time.Since(*ended) < instantFor {
 		return batchWait, false
 	}
 	return time.Until(sent.Add(takeGap)), true
 }
 
 // ackPace lets outcomes gather while no slot waits for them.
-func (w *Worker) ackPace() func(sent time.Time) (time.Duration, bool) {
-	hasFlow := slices.ContainsFunc(w.registry.Receivers(""), func(r *waybill.Receiver) bool {
-		return r.Flow != nil && slices.Contains(w.config.Lanes, r.Lane)
+func (e *Executor) ackPace() func(sent time.Time) (time.Duration, bool) {
+	hasFlow := slices.ContainsFunc(e.registry.Receivers(""), func(r *waybill.Receiver) bool {
+		return r.Flow != nil && slices.Contains(e.config.Lanes, r.Lane)
 	})
 	return func(sent time.Time) (time.Duration, bool) {
 		switch {
 		case hasFlow: // the next run of a key can wait for the ack
 			return time.Until(sent.Add(batchWait)), false
-		case w.config.Backend != nil, w.handsOver.Load() && w.slots.held() > 1:
+		case e.config.OwnQueues, e.config.LeavesEarly && e.slots.held() > 1:
 			return ackWait, false
 		}
 		return batchWait, false
@@ -197,27 +197,27 @@ func (w *Worker) ackPace() func(sent time.Time) (time.Duration, bool) {
 // awaitTick lets a success wait for others if no other delivery waits for it. At 100 deliveries a second,
 // ackWait alone would give nearly each ack its own commit. The price is that a killed worker's last
 // successes run again, so only a few may wait. Local then does 10 % more for each second of CPU.
-func (w *Worker) awaitTick(r result) (waited time.Duration) {
+func (e *Executor) awaitTick(r result) (waited time.Duration) {
 	d := r.delivery
-	awaited := w.config.Backend == nil || w.driver.AckStartsOthers(d.Receiver) // without a Backend, Deliver waits
+	awaited := !e.config.OwnQueues || e.driver.AckStartsOthers(d.Receiver) // other callers wait for the outcome
 	atRisk := d.LostRuns > 0 || d.Lease-r.took < 10*successTick
-	if r.failure != nil || r.expired || awaited || atRisk || len(w.unacked) > fewSuccesses {
+	if r.failure != nil || r.expired || awaited || atRisk || len(e.unacked) > fewSuccesses {
 		return 0
 	}
 	began := time.Now()
-	clock.Sleep(w.stopping, successTick-began.Sub(w.created)%successTick)
+	clock.Sleep(e.stopping, successTick-began.Sub(e.created)%successTick)
 	return time.Since(began)
 }
 
 // recordRun remembers an instant run alongside others. After a lone one, no further take is on its way.
 // Waiting for those takes gains 20 % with the Asynq Outbox and 100 slots.
-func (w *Worker) recordRun(took time.Duration) {
-	if took < batchWait && w.slots.held() > 1 {
-		w.instantRun.Store(new(time.Now()))
+func (e *Executor) recordRun(took time.Duration) {
+	if took < batchWait && e.slots.held() > 1 {
+		e.instantRun.Store(new(time.Now()))
 	}
 }
 
 // allGathered reports whether no further message can join a batch of takes.
-func (w *Worker) allGathered(gathered int) bool {
-	return gathered+int(w.running.Load()) >= w.slots.perLane() || w.slots.takesAtMost(gathered)
+func (e *Executor) allGathered(gathered int) bool {
+	return gathered+int(e.running.Load()) >= e.slots.perLane() || e.slots.takesAtMost(gathered)
 }

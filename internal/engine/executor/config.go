@@ -1,0 +1,53 @@
+package executor
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Config has the fields of worker.Config. The caller has checked them, and filled in Lanes, Slots and Drain.
+type Config struct {
+	Store      store.Store
+	Lanes      []string
+	Slots      int
+	Drain      time.Duration
+	Middleware []func(Handler) Handler
+	ID         string
+	Logger     *slog.Logger
+	Hooks      Hooks
+	Policy
+}
+
+// Policy has all the differences between a worker that reads its queues, a program's own consumer, and an Outbox.
+type Policy struct {
+	// OwnQueues means that the caller reads one queue for each lane, and never waits for an outcome to be recorded. The
+	// executor then divides its slots between those queues.
+	OwnQueues bool
+	// Unlimited means that the caller limits how many jobs run at a time.
+	Unlimited bool
+	// LeavesEarly means that a caller without OwnQueues doesn't wait for successes to be recorded while it has other runs.
+	LeavesEarly bool
+	// TaskLanes are the lanes whose receiver stands for many unrelated tasks. A deferral there only concerns its own
+	// task, a stuck pool holds nothing back, and slots are only divided between the keys of a Flow.
+	TaskLanes []string
+}
+
+func (p Policy) hasTasks(lane string) bool { return slices.Contains(p.TaskLanes, lane) }
+
+// Handler runs a delivery.
+type Handler = func(context.Context, *waybill.Delivery) error
+
+// Hooks is worker.Hooks.
+type Hooks struct {
+	Taken    func(d *waybill.Delivery, waited time.Duration)
+	Refused  func(refused waybill.Taken, took time.Duration)
+	Ran      func(d *waybill.Delivery, took time.Duration, err error)
+	Extended func(d *waybill.Delivery, err error)
+	Acked    func(d *waybill.Delivery, ack store.Ack)
+	Lost     func(d *waybill.Delivery)
+}
