@@ -119,6 +119,12 @@ func (d *database) RoomForRuns() int {
 	return d.pools.runs.Stats().MaxOpenConnections - 1
 }
 
+func (d *database) FreeConnection() {
+	if d.bound != nil && d.bound.conn != nil {
+		_ = d.bound.conn.Close() // it may be closed already
+	}
+}
+
 // admit waits until another connection fits into the limit. The other pools take their room from steps, and never the
 // other way round, so that two busy pools don't keep closing each other's connections.
 func (p *pools) admit(ctx context.Context, use connUse) (leave func(), err error) {

@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -110,6 +111,38 @@ func TestSlowTransactionsDontStopAnotherLane(t *testing.T) {
 			measured, err := ops.Measure(s.ctx, s.store, nil, "reports")
 			s.must(err)
 			s.equal("the planner names the limit", measured.AtLimit && strings.Contains(measured.Limits, "MaxConns"), limit > 0)
+		})
+	}
+}
+
+func TestLanesTakeTurnsOnTheOnlyConnection(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		reports     int
+		takes, wait time.Duration
+	}{"slow runs": {9, 2 * time.Second, 5 * time.Second}, "an abandoned run": {1, time.Hour, 70 * time.Second}} {
+		inShop(t, name, func(s *shop) {
+			type report struct{}
+			ctx, stop := context.WithTimeout(s.ctx, c.wait)
+			defer stop()
+			reg := waybill.NewRegistry()
+			waybill.Declare[order](reg, "order")
+			waybill.Declare[report](reg, "report")
+			var paid atomic.Bool
+			waybill.OnTx(reg, "pay", func(context.Context, *sql.Tx, order) error { paid.Store(ctx.Err() == nil); return nil })
+			options := waybill.Options{Lane: "reports", Lease: time.Hour}
+			if c.reports == 1 {
+				options.Lease, options.Timeout, options.MaxAttempts = time.Minute, time.Second, 1
+			}
+			waybill.OnTx(reg, "report", func(context.Context, *sql.Tx, report) error {
+				clock.Sleep(ctx, c.takes)
+				return nil
+			}, options)
+			s.watchStore(&wire{}, reg, mysql.Options{MaxConns: 6})
+			s.fireNow(c.reports, func(int) any { return report{} })
+			time.AfterFunc(time.Second, func() { _, _ = s.store.FireNow(s.ctx, order{}) })
+			s.must(bridge.Run(ctx, s.store, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)}))
+			s.equal("the payment has run", paid.Load(), true)
 		})
 	}
 }

@@ -50,6 +50,8 @@ func (o *operations) PoolActivity() (last port.PoolActivity) {
 // RoomForRuns sets no limit, because a worker refuses to start with more slots than the pool can serve.
 func (o *operations) RoomForRuns() int { return 0 }
 
+func (o *operations) FreeConnection() {}
+
 // maxTries limits how often a call is sent if it conflicts with other transactions.
 const maxTries = 5
 

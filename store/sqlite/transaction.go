@@ -37,6 +37,8 @@ func (d *database) PoolFullSince() time.Time { return time.Time{} }
 
 func (d *database) PoolActivity() port.PoolActivity { return port.PoolActivity{} }
 
+func (d *database) FreeConnection() {}
+
 func (d *database) RoomForRuns() int { return 0 }
 
 // inTx calls f in a transaction and commits it, unless f returns an error or panics. The

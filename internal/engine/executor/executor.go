@@ -185,13 +185,13 @@ func (e *Executor) takeAndRun(
 	defer e.slots.leave(slot)
 	taken, err = e.take(takes, job.Message)
 	if err == nil && taken.Refusal == "" && e.admit(slot, taken.Delivery) {
-		expires := expiryOf(e.registry.Receiver(taken.Delivery.Receiver), taken.Delivery)
+		expires := e.expiryOf(e.registry.Receiver(taken.Delivery.Receiver), taken.Delivery)
 		leave, hasConnection := e.awaitConnection(taken.Delivery)
 		if !hasConnection {
 			e.releaseTaken(slot, taken.Delivery, 0)
 			return taken, nil, nil
 		}
-		r := e.run(ctx, taken, expires, job.Run)
+		r := e.run(ctx, taken, result{expires: expires, leaveConnection: leave}, job.Run)
 		leave()
 		e.recordRun(r.took)
 		recorded = e.ack(r)

@@ -34,10 +34,11 @@ type result struct {
 	release   bool          // the run was no attempt: the row is released
 	delay     time.Duration // of the release
 
-	stopExtending func() // returns when the lease is no longer extended
-	rollBack      func() // ends the run's transaction from another goroutine; nil if that isn't possible
-	rolledBack    bool
-	abandoned     <-chan struct{} // set if the worker has stopped waiting for the receiver; closed when that is recorded
+	stopExtending   func() // returns when the lease is no longer extended
+	rollBack        func() // ends the run's transaction from another goroutine; nil if that isn't possible
+	leaveConnection func() // frees the run's place among the store's limited connections
+	rolledBack      bool
+	abandoned       <-chan struct{} // set if the worker has stopped waiting for the receiver; closed when that is recorded
 }
 
 // skip releases the row without a run, which costs no attempt. The row keeps the reason for the status.
@@ -60,11 +61,11 @@ func (c withValues) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// run runs the receiver. Its context has the values of ctx. It ends with the lease, with the
+// run runs the receiver, and completes r. Its context has the values of ctx. It ends with the lease, with the
 // receiver's timeout, with an operator's cancel or when the worker stops.
-func (e *Executor) run(ctx context.Context, taken waybill.Taken, expires time.Time, run Handler) result {
+func (e *Executor) run(ctx context.Context, taken waybill.Taken, r result, run Handler) result {
 	d := taken.Delivery
-	r := result{receiver: e.registry.Receiver(d.Receiver), delivery: d, lease: taken.Lease, expires: expires}
+	r.receiver, r.delivery, r.lease = e.registry.Receiver(d.Receiver), d, taken.Lease
 	if d.Event.Name == "" {
 		const missing = "event %d is missing, as after an incomplete copy of the database: restore it and retry"
 		r.failure = &failure{Failure: record.Failure{Text: fmt.Sprintf(missing, d.Event.ID), Permanent: true}}

@@ -12,10 +12,12 @@ import (
 // connections divides a store's limited connections for OnTx receivers between the lanes of all its workers. As with
 // slots, a lane that has a run leaves one free for the idle lanes, because any run can take long.
 type connections struct {
-	mu      sync.Mutex
-	free    int
-	held    map[string]int // for each lane with an OnTx receiver
-	waiting []*connectionRequest
+	mu       sync.Mutex
+	free     int
+	held     map[string]int // for each lane with an OnTx receiver
+	turns    int
+	lastTurn map[string]int
+	waiting  []*connectionRequest
 }
 
 type connectionRequest struct {
@@ -34,7 +36,9 @@ func (e *Executor) shareConnections() (leave func()) {
 	if room == 0 || len(lanes) == 0 {
 		return func() {}
 	}
-	c, leaveStore := connectionsOf.Join(e.store, func() *connections { return &connections{free: room, held: map[string]int{}} })
+	c, leaveStore := connectionsOf.Join(e.store, func() *connections {
+		return &connections{free: room, held: map[string]int{}, lastTurn: map[string]int{}}
+	})
 	e.connections = c
 	c.change(func() {
 		for _, lane := range lanes {
@@ -51,15 +55,19 @@ func (e *Executor) shareConnections() (leave func()) {
 	return func() { leaveStore() }
 }
 
-// change calls f with the lock, and then grants the requests that fit, oldest first.
+// change calls f with the lock, and then grants the requests that fit. The lane whose last turn is longest ago goes
+// first, because requests give up and return, so their own age means little.
 func (c *connections) change(f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f()
+	slices.SortStableFunc(c.waiting, func(a, b *connectionRequest) int { return c.lastTurn[a.lane] - c.lastTurn[b.lane] })
 	c.waiting = slices.DeleteFunc(c.waiting, func(request *connectionRequest) bool {
 		if !c.fits(request.lane) {
 			return false
 		}
+		c.turns++
+		c.lastTurn[request.lane] = c.turns
 		c.free--
 		c.held[request.lane]++
 		close(request.granted)
@@ -102,7 +110,7 @@ func (e *Executor) awaitConnection(d *waybill.Delivery) (leave func(), ok bool) 
 	}
 	select {
 	case <-request.granted:
-		return func() { c.leave(request) }, true
+		return sync.OnceFunc(func() { c.leave(request) }), true
 	case <-time.After(min(slotWait, d.Lease/100)):
 		e.logUnable(e.logOf(d), "all connections for OnTx receivers are in use, row released: raise MaxConns or --max-conns", d.Receiver, 0)
 	case <-e.stopping.Done():

@@ -26,7 +26,14 @@ func (e *Executor) callInTransaction(ctx context.Context, r *result) {
 		ran = true
 		switch tx := tx.(type) {
 		case *sql.Tx:
-			r.rollBack = func() { go tx.Rollback() } // it waits for a running statement
+			leave := r.leaveConnection
+			r.rollBack = func() {
+				go func() {
+					_ = tx.Rollback() // it waits for a running statement
+					port.Of(in).FreeConnection()
+					leave()
+				}()
+			}
 		case port.Disconnecter:
 			r.rollBack = func() { _ = tx.Disconnect() } // a broken connection is closed already
 		}

@@ -154,6 +154,8 @@ func (foreign) PoolActivity() PoolActivity { return PoolActivity{} }
 
 func (foreign) Retake(context.Context, *waybill.Delivery) error { return nil }
 
+func (foreign) FreeConnection() {}
+
 func (foreign) RoomForRuns() int { return 0 }
 
 func (foreign) Refusals() *ready.Refusals { return nil }

@@ -41,6 +41,9 @@ type Driver interface {
 	// RoomForRuns returns how many runs of OnTx receivers the store has connections for. It is 0 if a worker need not
 	// limit them.
 	RoomForRuns() int
+	// FreeConnection returns the connection of the store's transaction to the room for runs, after a rollback from another
+	// goroutine. The transaction's own function may never return.
+	FreeConnection()
 	// Refusals has the writes that the database has refused to the relays and workers of this store. It can be nil.
 	Refusals() *ready.Refusals
 	// MissingGrants returns the statements that give the store's user what a role needs. It returns none after an error.
