@@ -189,11 +189,13 @@ bench-loss: ## count committed orders whose task never runs, with plain Asynq an
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
-# The parts use different sets of servers. This uses xargs because `make -j` would pass its job server in MAKEFLAGS to
-# the tests that call make.
-soak: ## run soak-race, soak-long and soak-random side by side (with PKG: all its tests at full length)
-	@$(if $(ALL),$(WITH_TOOLS); $(call ON_SETS,2 3 4 5) && $(COMPILE) -tags soak $(call PACKAGES_OF,long) || true)
-	@echo soak-long $(if $(ALL),soak-random soak-race) | xargs -n 1 -P $(if $(IN_TURN),1,3) $(MAKE) --no-print-directory \
+# The long tests have time limits, so they run last and alone. The other two parts use different sets of servers. This
+# uses xargs because `make -j` would pass its job server in MAKEFLAGS to the tests that call make.
+soak: ## run soak-race and soak-random side by side, and then soak-long (with PKG: all its tests at full length)
+	@$(if $(ALL),$(WITH_TOOLS); $(call ON_SETS,2 3))
+	@passed=true; \
+	$(if $(ALL),echo soak-random soak-race | xargs -n 1 -P $(if $(IN_TURN),1,2) $(MAKE) --no-print-directory || passed=false;) \
+	$(MAKE) --no-print-directory soak-long && $$passed \
 	|| { echo 'The soak has failed. Search the output above for FAIL.' >&2; exit 1; }
 
 soak-race: ## run all tests of relays, workers and queues with the race detector, including the system tests
@@ -201,14 +203,14 @@ soak-race: ## run all tests of relays, workers and queues with the race detector
 
 soak-long: RUN = $(if $(ALL),$(shell $(SELECT) long-tests),.)
 soak-long: ## run the long tests with faults
-	@$(WITH_TOOLS); \
-	$(TOTALS) $@ $(call ON_SETS,$(if $(ALL),2 3,1)) $(SOAK) $(call PACKAGES_OF,long,./internal/test/e2e ./internal/test/upgrade) \
-	$(if $(ALL),&& (cd $(SQLMODULE) && $(call ON_SETS,2) $(SOAK) -run . .) && (cd $(PEERS) && $(call ON_SETS,2) $(SOAK) -run . .))
+	@$(WITH_TOOLS); $(COMPILE) -tags soak $(call PACKAGES_OF,long); \
+	$(TOTALS) $@ $(call ON_SETS,1) $(SOAK) $(call PACKAGES_OF,long,./internal/test/e2e ./internal/test/upgrade) \
+	$(if $(ALL),&& (cd $(SQLMODULE) && $(SOAK) -run . .) && (cd $(PEERS) && $(SOAK) -run . .))
 
-# These tests run in simulated time, so they can make do with the CPU that the other parts leave.
+# These tests run in simulated time, so they can make do with the CPU that soak-race leaves.
 soak-random: RUN = $(shell $(SELECT) random-tests)
 soak-random: ## run the random quick tests with all their seeds
-	@$(WITH_SERVICES); $(TOTALS) $@ nice -n 5 $(call ON_SETS,$(if $(ALL),4 5,1)) $(SOAK) -cpu 1 $(call PACKAGES_OF,random,./internal/test/truth)
+	@$(WITH_SERVICES); $(TOTALS) $@ nice -n 5 $(call ON_SETS,$(if $(ALL),2 3,1)) $(SOAK) -cpu 1 $(call PACKAGES_OF,random,./internal/test/truth)
 
 # Without a package as its argument, go test prints the output at once.
 matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)
