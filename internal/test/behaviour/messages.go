@@ -57,14 +57,15 @@ type Command struct {
 type Verb string
 
 const (
-	Deliver   Verb = "deliver"    // start the relays and the worker
-	Stop      Verb = "stop"       // begin to stop them, but keep the process alive
-	Fire      Verb = "fire"       // fire the jobs in one transaction
-	Open      Verb = "open"       // open the gate for the rest of this process, and free the pool
-	FillPool  Verb = "fill pool"  // hold all connections of the program's pool
-	CrowdPool Verb = "crowd pool" // keep a long queue of short requests waiting for that pool
-	EndLeases Verb = "end leases" // spare the test the wait for the leases of earlier processes
-	List      Verb = "list"       // read the outcomes from the store
+	Deliver      Verb = "deliver"       // start the relays and the worker
+	Stop         Verb = "stop"          // begin to stop them, but keep the process alive
+	Fire         Verb = "fire"          // fire the jobs in one transaction
+	Open         Verb = "open"          // open the gate for the rest of this process, and free the pool
+	FillPool     Verb = "fill pool"     // hold all connections of the program's pool
+	CrowdPool    Verb = "crowd pool"    // keep a long queue of short requests waiting for that pool
+	EndLeases    Verb = "end leases"    // spare the test the wait for the leases of earlier processes
+	StartBatches Verb = "start batches" // try a member that has been pruned, and one that never existed
+	List         Verb = "list"          // read the outcomes from the store
 )
 
 // A Report is a line of JSON on the program's standard output.
@@ -72,6 +73,7 @@ type Report struct {
 	Kind     Kind
 	Event    int64             // the job that a run belongs to
 	Fired    []int64           // the answer to Fire
+	Accepted map[string]bool   // the answer to StartBatches
 	Outcomes map[int64]Outcome // the answer to List, by event
 }
 

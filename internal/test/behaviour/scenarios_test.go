@@ -53,6 +53,7 @@ var specialCases = []struct {
 	{"sqlite", "postgres mysql outbox", scenario{
 		name: "success-after-stop/one-attempt", play: successAfterStop, troubled: Options{MaxAttempts: 1}, drain: time.Second,
 	}},
+	{"sqlite", "postgres mysql", scenario{name: "missing-members/defaults", play: missingMembers}},
 	{"outbox", "postgres mysql sqlite", scenario{
 		name: "spent-rate/rate", play: spentRate, troubled: Options{Limit: waybill.Limit{Rate: 3, Per: time.Hour, Burst: 3}},
 	}},
@@ -160,6 +161,13 @@ func successAfterStop(s *side) {
 	s.restart(Open, EndLeases)
 	s.checkHealthy()
 	s.awaitFinished(job)
+}
+
+func missingMembers(s *side) {
+	s.awaitFinished(s.fire(Job{Name: "earlier"}))
+	for member, accepted := range s.do(StartBatches).Accepted {
+		s.note("a batch accepts "+member, accepted)
+	}
 }
 
 // spentRate has more jobs than the rate allows during the test, which turns the rate into a count.

@@ -65,7 +65,7 @@ func openPostgres(ctx context.Context, config behaviour.Config, reg *waybill.Reg
 			size = slots + 1 // Waybill refuses to start with fewer
 		}
 	}
-	shared, outside := connect(size), connect(1)
+	shared, outside := connect(size), connect(2)
 	options := postgres.Options{Namespace: config.Namespace, Timeout: callTimeout}
 	must(postgres.Migrate(ctx, shared, options))
 	st := must(postgres.Open(ctx, shared, reg, options))

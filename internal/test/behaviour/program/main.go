@@ -60,6 +60,8 @@ func main() {
 			db.pool.crowd(gate)
 		case behaviour.EndLeases:
 			db.endLeases(ctx)
+		case behaviour.StartBatches:
+			answer.Accepted = db.startBatches(ctx)
 		case behaviour.List:
 			answer.Outcomes = db.outcomes(ctx, config)
 		default:
