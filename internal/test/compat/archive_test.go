@@ -23,6 +23,7 @@ func TestListsKeepTheArchivedFacts(t *testing.T) {
 	checkArchive(t, "a690c3e7", "ee16ac060e1b9b49307e25e9ddd7a358af585da0a088db550607fef4c2435fea")
 	checkArchive(t, "10dd0da8", "b6085e9215bb98cd61674d78f77084f261eb9b319881ddb08d0010e2ca4c509a")
 	checkArchive(t, "432d472f", "1431a1612feaa2dffd1e25ce2ccaff979079d589c67745cf2f6798e9eacb9a85")
+	checkArchive(t, "8b2c6d6c", "2834864d63d73da040ce3558c311abc3308cfa6a9beb46d84fa2a8dce0d751a7")
 }
 
 // corrected has the wrong results that CHANGELOG.md names, by their list.

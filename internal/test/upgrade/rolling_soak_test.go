@@ -60,12 +60,20 @@ func TestRollingUpgrade(t *testing.T) {
 	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
 }
 
-// Programs of release 0.8.0 are replaced one by one. The tables are migrated under load, and a rollback follows that.
+// Programs of release 0.9.0 are replaced one by one. The tables are migrated under load, and a rollback follows that.
 func TestRollingUpgradeOnEachQueue(t *testing.T) {
-	released, current := setup(t, "postgres").buildBoth("shop", "432d472f")
-	for _, queue := range []string{"asynq", "river", "local", "rabbitmq"} {
+	upgradeOnQueues(t, "8b2c6d6c", "8", "asynq", "river", "local", "rabbitmq")
+}
+
+func TestRollingUpgradeThatSkipsARelease(t *testing.T) {
+	upgradeOnQueues(t, "432d472f", release080, "asynq")
+}
+
+func upgradeOnQueues(t *testing.T, commit, recorded string, queues ...string) {
+	released, current := setup(t, "postgres").buildBoth("shop", commit)
+	for _, queue := range queues {
 		t.Run(queue, func(t *testing.T) {
-			b := setup(t, "postgres").load(release080)
+			b := setup(t, "postgres").load(recorded)
 			backend, awaitMessages := queue, func() {}
 			if queue == "rabbitmq" {
 				backend = services.RabbitMQ(t)
