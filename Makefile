@@ -85,7 +85,7 @@ SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 SOAK = $(TEST) -tags soak -count 1 -timeout $$((2 * $(LONGER)))h $(ARGS)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak soak-race soak-long soak-random macos matrix services services-stop
+.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak soak-race soak-long soak-random macos matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
 build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest macos soak-long soak-random: export GOGC ?= 400
@@ -161,6 +161,10 @@ newest: ## write the newest versions of the dependencies to cmd/newest.mod, for 
 test-newest: ## run the quick tests and the system tests with the versions in cmd/newest.mod
 	@$(WITH_TOOLS); export GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(abspath cmd/newest.mod)"; \
 	$(TOTALS) $@ $(SYSTEM) $(ARGS) $(PKG)
+
+vulncheck: ## look for known vulnerabilities in the released programs; needs Go's vulnerability database
+	$(GO) build -modfile=cmd/newest.mod -o $(BIN)/newest/ ./cmd/bridge
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -mode binary $(BIN)/newest/bridge
 
 model: ## check all states of the protocol's model (ARGS=full: also larger models)
 	@$(SERVICES) spin && internal/test/model/check.sh $(ARGS)

@@ -36,6 +36,7 @@ services:
       test: [CMD, pg_isready, --host, 127.0.0.1, --username, app]
       interval: 2s
       retries: 30
+    restart: unless-stopped
 
   redis:
     image: redis:7
@@ -45,6 +46,7 @@ services:
       test: [CMD, redis-cli, ping]
       interval: 2s
       retries: 30
+    restart: unless-stopped
 
   migrate:
     <<: *waybill

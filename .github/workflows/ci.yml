@@ -9,6 +9,9 @@ on:
       steps:
         description: The steps of .ci/run as a JSON list, if you don't want the usual ones
         type: string
+      go:
+        description: The version of Go, if you don't want the one that releases are built with
+        type: string
 
 permissions:
   contents: read
@@ -21,11 +24,11 @@ jobs:
       matrix:
         step: ${{ fromJSON(inputs.steps || '["test", "test-system", "race", "lint", "compat"]') }}
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ matrix.step == 'race-all' && 180 || 60 }}
+    timeout-minutes: ${{ (matrix.step == 'race-all' || matrix.step == 'test-newest') && 180 || 60 }}
     # As root on Debian, .ci/run installs the servers and tools that it needs. The tests kill processes, which only an
     # init process removes.
     container:
-      image: golang:1.26-bookworm
+      image: golang:${{ inputs.go || '1.26' }}-bookworm
       options: --init --shm-size 1g
     env:
       GOCACHE: /cache/build

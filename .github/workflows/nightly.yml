@@ -16,6 +16,12 @@ jobs:
     with:
       steps: '["sqlmodule", "old-program", "asynq-newest", "macos", "race-all"]'
 
+  next-go:
+    uses: ./.github/workflows/ci.yml
+    with:
+      steps: '["test"]'
+      go: '1.27'
+
   # CI has all the servers, so it wouldn't notice a test that fails on a laptop without them.
   without-servers:
     runs-on: ubuntu-latest

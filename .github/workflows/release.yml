@@ -14,8 +14,14 @@ jobs:
   nightly:
     uses: ./.github/workflows/nightly.yml
 
+  # The released programs are built with cmd/newest.mod, and the jobs above test the minimum versions in go.mod.
+  shipped-versions:
+    uses: ./.github/workflows/ci.yml
+    with:
+      steps: '["test-newest", "vulncheck"]'
+
   publish:
-    needs: [ci, nightly]
+    needs: [ci, nightly, shipped-versions]
     runs-on: ubuntu-latest
     timeout-minutes: 90
     permissions:
@@ -32,8 +38,8 @@ jobs:
           check-latest: true
           cache: false
       - run: cmd/release.sh build "$GITHUB_REF_NAME"
-      - uses: docker/setup-buildx-action@v3
-      - uses: docker/login-action@v3
+      - uses: docker/setup-buildx-action@v4
+      - uses: docker/login-action@v4
         with:
           registry: ghcr.io
           username: ${{ github.actor }}
