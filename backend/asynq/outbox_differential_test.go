@@ -39,27 +39,42 @@ func TestRandomPrograms(t *testing.T) {
 func comparePrograms(t *testing.T, first, n uint64) {
 	for seed := first; seed < first+n; seed++ {
 		bubble.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
-			p := newProgram(seed)
-			want := runProgram(t, p, "plain")
-			for _, mode := range []string{"outbox", "mixed"} {
-				if diff := cmp.Diff(want, runProgram(t, p, mode)); diff != "" {
-					t.Errorf("(-plain +%s):\n%s", mode, diff)
-				}
-			}
+			compareModes(t, newProgram(seed), deployment{servers: 1}, deployment{servers: 1, wakes: true})
 		})
+	}
+}
+
+// deployment is where a program runs.
+type deployment struct {
+	redis   redis.UniversalClient // nil for the test's usual Redis
+	servers int
+	wakes   bool // the servers are from Outbox.NewServer
+}
+
+// compareModes runs plain Asynq in the first deployment, and the Outbox in each.
+func compareModes(t *testing.T, p *program, deployments ...deployment) {
+	want := runProgram(t, p, "plain", deployments[0])
+	for _, d := range deployments {
+		for _, mode := range []string{"outbox", "mixed"} {
+			if diff := cmp.Diff(want, runProgram(t, p, mode, d)); diff != "" {
+				t.Errorf("with Outbox.NewServer: %t (-plain +%s):\n%s", d.wakes, mode, diff)
+			}
+		}
 	}
 }
 
 // world runs a program in one mode.
 type world struct {
 	*outboxBundle
-	program *program
-	mode    string
-	st      store.Store
-	queues  []string
-	tools   *hibiken.Inspector
-	seen    diary
-	stop    func(serverFirst bool)
+	redis      redis.UniversalClient
+	deployment deployment
+	program    *program
+	mode       string
+	st         store.Store
+	queues     []string
+	tools      *hibiken.Inspector
+	seen       diary
+	stop       func(serverFirst bool)
 
 	mu     sync.Mutex
 	runs   map[string]int // by name
@@ -68,11 +83,14 @@ type world struct {
 
 type baseKey struct{}
 
-func runProgram(t *testing.T, p *program, mode string) []string {
+func runProgram(t *testing.T, p *program, mode string, d deployment) []string {
 	b := setupOutbox(t)
+	if d.redis == nil {
+		d.redis = b.redis
+	}
 	w := &world{
 		outboxBundle: b, program: p, mode: mode, st: b.store, queues: []string{b.queue, uniqueQueue(t)},
-		tools: hibiken.NewInspectorFromRedisClient(b.redis), runs: map[string]int{},
+		deployment: d, redis: d.redis, tools: hibiken.NewInspectorFromRedisClient(d.redis), runs: map[string]int{},
 	}
 	if p.postgres && mode != "plain" {
 		pool := migratedPool(t)
@@ -155,7 +173,9 @@ func (w *world) startServer() {
 	var running sync.WaitGroup
 	handler := hibiken.Handler(w)
 	if w.mode != "plain" {
-		outbox := w.outboxOn(w.st, w.config)
+		outbox, err := asynq.NewOutboxFromRedisClient(w.st, w.redis, w.config, silent)
+		w.must(err)
+		outbox.AwaitRedis()
 		running.Go(func() {
 			if err := outbox.Run(ctx); err != nil {
 				w.Error(err)
@@ -163,16 +183,32 @@ func (w *world) startServer() {
 		})
 		handler, w.client = outbox.Handler(w), outbox
 	}
-	server := hibiken.NewServerFromRedisClient(w.redis, w.config)
+	newServer := hibiken.NewServerFromRedisClient
+	if w.deployment.wakes {
+		newServer = w.client.NewServerFromRedisClient
+	}
+	var servers []*hibiken.Server
 	w.stop = func(serverFirst bool) {
-		if server.Stop(); !serverFirst {
+		if eachServer(servers, (*hibiken.Server).Stop); !serverFirst {
 			cancel()
 		}
-		server.Shutdown()
+		eachServer(servers, (*hibiken.Server).Shutdown)
 		cancel()
 		running.Wait()
 	}
-	w.must(server.Start(handler))
+	for i := range w.deployment.servers {
+		servers = append(servers, newServer(w.redis, w.config))
+		w.must(servers[i].Start(handler))
+	}
+}
+
+// eachServer calls a method of all servers at the same time.
+func eachServer(servers []*hibiken.Server, method func(*hibiken.Server)) {
+	var calls sync.WaitGroup
+	for _, server := range servers {
+		calls.Go(func() { method(server) })
+	}
+	calls.Wait()
 }
 
 // submit enqueues a task, with the headers of its parent if it has one.
@@ -333,17 +369,17 @@ func (w *world) settle(when string) {
 
 func (w *world) idle() bool {
 	ctx, soon := w.Context(), time.Now().Add(time.Hour)
-	counts, err := w.redis.TxPipelined(ctx, func(p redis.Pipeliner) error {
-		for _, queue := range w.queues {
+	for _, queue := range slices.Backward(w.queues) { // handlers only enqueue to the first one
+		counts, err := w.redis.TxPipelined(ctx, func(p redis.Pipeliner) error {
 			key := "asynq:{" + queue + "}:"
 			p.Exists(ctx, key+"pending", key+"active", key+"retry")
 			p.ZCount(ctx, key+"scheduled", "0", strconv.FormatInt(soon.Unix(), 10))
+			return nil
+		})
+		w.must(err)
+		if slices.ContainsFunc(counts, func(c redis.Cmder) bool { return c.(*redis.IntCmd).Val() > 0 }) {
+			return false
 		}
-		return nil
-	})
-	w.must(err)
-	if slices.ContainsFunc(counts, func(c redis.Cmder) bool { return c.(*redis.IntCmd).Val() > 0 }) {
-		return false
 	}
 	rows, err := w.st.Deliveries(ctx, store.Filter{Limit: 1000})
 	w.must(err)

@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -125,3 +126,8 @@ func TestRepeatedMessageKeepsItsPlace(t *testing.T) {
 
 // AwaitRedis makes Enqueue wait for Redis even on a busy machine.
 func (o *Outbox) AwaitRedis() { o.keys.patience = time.Minute }
+
+// NewServerOfUnknownAsynq is NewServer with a release of Asynq that has another script.
+func (o *Outbox) NewServerOfUnknownAsynq(redis asynq.RedisConnOpt, config asynq.Config) *asynq.Server {
+	return o.newServer(redis, config, errors.New("its server fetches tasks differently"))
+}

@@ -58,11 +58,12 @@ func (s defaultServer) serve() {
 		return ctx.Err()
 	})
 	config, outbox := s.open()
+	newServer := hibiken.NewServerFromRedisClient
 	if outbox != nil {
-		handler = outbox.Handler(handler)
+		newServer, handler = outbox.NewServerFromRedisClient, outbox.Handler(handler)
 		go outbox.Run(s.Context())
 	}
-	s.Fatal(hibiken.NewServerFromRedisClient(connect(s, s.redisURL), config).Run(handler))
+	s.Fatal(newServer(connect(s, s.redisURL), config).Run(handler))
 }
 
 func (s defaultServer) start() *process.Process {

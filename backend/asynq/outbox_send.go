@@ -26,18 +26,30 @@ type sender struct {
 	port    port.Port
 	servers *servers
 
-	checkInterval time.Duration // of the server for which the relay was started
+	// These describe the server for which the relay was started.
+	checkInterval time.Duration
+	wakes         func() bool // it is from Outbox.NewServer, which a program can call after Run
 }
 
 func newSender(redis *Backend, st store.Store, servers *servers) sender {
-	return sender{Backend: redis, store: st, port: port.Of(st), servers: servers}
+	return sender{Backend: redis, store: st, port: port.Of(st), servers: servers, wakes: func() bool { return false }}
 }
 
-const longestGathering = 100 * time.Millisecond
+const (
+	longestGathering = 100 * time.Millisecond
+	// wakingGathering applies to a server that wakes up, where it is most of a task's latency. At 100 tasks a second,
+	// 20 ms cost a third more CPU than a polling server, 40 ms a sixth more, and 60 ms the same.
+	wakingGathering = 50 * time.Millisecond
+)
 
 // GatherFor lets tasks accumulate for a tenth of the time that Asynq's server sleeps when its queues are empty, because
 // sending them sooner would hardly start them sooner. At 100 tasks a second, that does 34 % more for each second of CPU.
-func (s sender) GatherFor(int) time.Duration { return min(s.checkInterval/10, longestGathering) }
+func (s sender) GatherFor(int) time.Duration {
+	if s.wakes() {
+		return min(s.checkInterval/10, wakingGathering)
+	}
+	return min(s.checkInterval/10, longestGathering)
+}
 
 // sendSize is the number of tasks in one request if their payloads can be large. These are in memory.
 const sendSize = 25
@@ -92,9 +104,13 @@ func (s sender) sendTasks(
 		_, ok := tasks[message.DeliveryID]
 		return !ok
 	})
-	encoder := s.queue(queue).NewEncoder()
+	encoder, wakes := s.queue(queue).NewEncoder(), s.wakes()
 	s.enqueue(ctx, queue, queued, result, func(message waybill.Message) (layout.Command, error) {
-		return encodeCopy(encoder, message, tasks[message.DeliveryID], rule)
+		c, err := encodeCopy(encoder, message, tasks[message.DeliveryID], rule)
+		if wakes {
+			c = c.Notifying()
+		}
+		return c, err
 	})
 }
 

@@ -24,6 +24,8 @@ func TestContract(t *testing.T) {
 		"Verify accepts the library":          func(b *testBundle) { b.must(Verify()) },
 		"Send leaves the keys of a client":    sendLikeClient,
 		"Fetch leaves the keys of a server":   fetchLikeServer,
+		"VerifyServer accepts the library":    func(b *testBundle) { b.must(VerifyServer()) },
+		"DoneTask knows the script":           doneScript,
 		"Fetch obeys a pause":                 fetchObeysPause,
 		"Fetch skips foreign tasks":           fetchSkipsForeign,
 		"the Inspector shows a Server":        serverEntry,
@@ -90,6 +92,41 @@ func fetchLikeServer(b *testBundle) {
 	days, err := b.inspector.History(b.name, 2) // the test may run at midnight
 	b.must(err)
 	b.equal("the processed tasks", 1, days[0].Processed+days[1].Processed)
+	b.clear()
+
+	b.sendMessages("1", "2", "3")
+	feeder := b.queue.NewFeeder()
+	b.feed(feeder, 1)
+	rest := b.feed(feeder, 1, "1")
+	b.equal("the keys during a run, with a Feeder", running, b.dump())
+	b.must(feeder.GiveBack(b.ctx, rest))
+	b.equal("the keys after a stop, with a Feeder", stopped, b.dump())
+}
+
+// doneWatcher reports the queue and the id that DoneTask finds in a server's scripts.
+type doneWatcher struct {
+	*redis.Client
+	done chan []string
+}
+
+func (w doneWatcher) EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd {
+	if queue, id, ok := DoneTask(hash, keys, args); ok {
+		w.done <- []string{queue, id}
+	}
+	return w.Client.EvalSha(ctx, hash, keys, args...)
+}
+
+func doneScript(b *testBundle) {
+	b.enqueue("a", "unique", asynq.Unique(time.Hour))
+	b.enqueue("a", "retained", asynq.Retention(time.Hour))
+	b.enqueue("a", "ordinary")
+	watcher := doneWatcher{b.redis, make(chan []string, 3)}
+	server := asynq.NewServerFromRedisClient(watcher, asynq.Config{
+		Queues: map[string]int{b.name: 1}, Concurrency: 1, LogLevel: asynq.FatalLevel, TaskCheckInterval: 10 * time.Millisecond,
+	})
+	b.must(server.Start(asynq.HandlerFunc(func(context.Context, *asynq.Task) error { return nil })))
+	defer server.Shutdown()
+	b.equal("the first task", []string{b.name, "ordinary"}, receive(b, watcher.done))
 }
 
 func fetchObeysPause(b *testBundle) {

@@ -18,6 +18,8 @@
 //	enqueue.go  That script returns 1, or 0 for a known id. The lock of Unique has the id of its task, and
 //	            a server deletes the lock after a success. The size of the archive.
 //	fetch.go    How a server changes the keys when it fetches, completes and releases a task.
+//	feed.go     The same, for the tasks of Asynq's own server.
+//	dequeue.go  Two scripts of that server, and the private field with its slots. VerifyServer checks how it fetches.
 //	server.go   The entry that shows a server in Asynq's tools.
 //	copies.go   A server keeps the headers of a task and unknown fields of its hash.
 //	private.go  One private field and three private types.

@@ -105,6 +105,12 @@ redis.call("ZREM", lease, id)
 redis.call("ZREM", archived, id)
 return enqueue()`
 
+// Notifying makes Send notify the servers that listen, after the commands of its pipeline.
+func (c Command) Notifying() Command {
+	c.notify = true
+	return c
+}
+
 // CopyOptions are the properties of a copy that Asynq's client cannot set.
 type CopyOptions struct {
 	Stamp     Stamp // as in the task's StampHeader

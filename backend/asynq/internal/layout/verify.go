@@ -95,7 +95,7 @@ func observe() (*observation, error) {
 	sent := &recorder{}
 	client := redis.NewClient(&redis.Options{
 		Protocol: 2, // with 3, go-redis prepares for notifications of the server
-		Dialer:   func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed },
+		Dialer:   neverDial,
 	})
 	defer client.Close()
 	client.AddHook(sent)
@@ -129,6 +129,8 @@ func observe() (*observation, error) {
 	o.readsPage = size == 7 && number == 3
 	return o, nil
 }
+
+func neverDial(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
 
 var errNotOneScript = errors.New("its client does not enqueue with one script")
 

@@ -1,0 +1,63 @@
+package layout
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hibiken/asynq"
+
+	"github.com/waybill-go/waybill/internal/test/bubble"
+)
+
+func (b *testBundle) feed(f *Feeder, wanted int, completed ...string) []FedTask {
+	b.Helper()
+	tasks, _, err := f.Fetch(b.ctx, completed, wanted)
+	b.must(err)
+	return tasks
+}
+
+func TestVerifyServer(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		if err := VerifyServer(); err != nil {
+			t.Error(err)
+		}
+		if err := verifyServer("another script"); err == nil || !strings.Contains(err.Error(), "fetches tasks differently") {
+			t.Errorf("with an unknown script: %v", err)
+		}
+	})
+}
+
+// Otherwise a plain task would run twice.
+func TestRepeatedGiveBackLeavesTheTaskOfAnotherServer(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.enqueue("a", "1")
+		first := b.queue.NewFeeder()
+		tasks := b.feed(first, 1)
+		b.must(first.GiveBack(b.ctx, tasks))
+		b.equal("tasks of the second server", 1, len(b.feed(b.queue.NewFeeder(), 1)))
+		want := b.dump()
+		b.must(first.GiveBack(b.ctx, tasks))
+		b.equal("the keys", want, b.dump())
+	})
+}
+
+func TestFeederSkipsEvictedTasksAndLimitsItsBytes(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.enqueue("a", "evicted")
+		b.must(b.redis.Del(b.ctx, b.queue.taskKey("evicted")).Err())
+		for range 3 {
+			_, err := b.client.Enqueue(asynq.NewTask("a", make([]byte, feedBytes/2)), asynq.Queue(b.name))
+			b.must(err)
+		}
+		tasks, more, err := b.queue.NewFeeder().Fetch(b.ctx, nil, 10)
+		b.must(err)
+		active, err := b.queue.Count(b.ctx, Active)
+		b.must(err)
+		b.equal("fetched, active, more", []any{2, 2, true}, []any{len(tasks), active, more})
+	})
+}

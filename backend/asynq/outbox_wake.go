@@ -1,0 +1,84 @@
+package asynq
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/waybill-go/waybill/backend/asynq/internal/feed"
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+)
+
+// NewServer replaces asynq.NewServer. The server wakes up as soon as a recorded task reaches Redis, instead of finding it
+// at its next poll, and fetches tasks for all its free slots at once. Tasks from asynq.Client still wait for the poll.
+//
+// It is Asynq's own server in every other way, so you still have to pass it [Outbox.Handler] or [Outbox.HandlerFor]. It
+// needs one more connection to Redis. If you build with a version of Asynq that fetches tasks in a way that Waybill doesn't
+// know, NewServer logs a warning and returns a server that only polls.
+func (o *Outbox) NewServer(redis asynq.RedisConnOpt, config asynq.Config) *asynq.Server {
+	return o.newServer(redis, config, layout.VerifyServer())
+}
+
+// NewServerFromRedisClient is like [Outbox.NewServer], but replaces asynq.NewServerFromRedisClient. The server doesn't
+// close your client.
+func (o *Outbox) NewServerFromRedisClient(client redis.UniversalClient, config asynq.Config) *asynq.Server {
+	return o.NewServer(borrowed{keptOpen{client}}, config)
+}
+
+type keptOpen struct{ redis.UniversalClient }
+
+func (keptOpen) Close() error { return nil }
+
+func (o *Outbox) newServer(connection asynq.RedisConnOpt, config asynq.Config, unsupported error) *asynq.Server {
+	if unsupported != nil {
+		o.hinted.Store(true)
+		o.log.Warn("the Asynq server can't be woken, so it only polls", "error", unsupported)
+		return asynq.NewServer(connection, config)
+	}
+	client, ok := connection.MakeRedisClient().(redis.UniversalClient)
+	if !ok {
+		return asynq.NewServer(connection, config) // panics with Asynq's own message
+	}
+	for _, queue := range queuesOf(config) {
+		o.woken.Store(queue, true)
+	}
+	return feed.NewServer(client, config, o.log)
+}
+
+// wakes reports whether this process has a server from NewServer for the queue.
+func (o *Outbox) wakes(queue string) bool {
+	_, ok := o.woken.Load(queue)
+	return ok
+}
+
+const (
+	hintAfter = time.Second // a program may create its handler before its server
+	// quickPolls is a TaskCheckInterval which shows that a team already knows about the sleep.
+	quickPolls = 100 * time.Millisecond
+)
+
+// hintAtNewServer logs once if a server polls a queue with a Flow. Order and limits keep such a queue nearly empty, so the
+// server sleeps after almost every task.
+func (o *Outbox) hintAtNewServer(ctx context.Context, server *localServer) {
+	if !clock.Sleep(ctx, hintAfter) {
+		return
+	}
+	polled := slices.DeleteFunc(slices.Clone(server.queues), func(queue string) bool {
+		return o.wakes(queue) || o.store.Info().Registry.Receiver(stored.AsynqOutbox(queue)).Flow == nil
+	})
+	if len(polled) == 0 || o.hinted.Swap(true) {
+		return
+	}
+	level, interval := slog.LevelWarn, server.config.TaskCheckInterval
+	if interval <= quickPolls {
+		level = slog.LevelInfo
+	}
+	o.log.Log(ctx, level, "each task with order or limits can wait for Asynq's next poll: "+
+		"replace asynq.NewServer with Outbox.NewServer", "queues", polled, "poll", interval.String())
+}
