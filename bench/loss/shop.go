@@ -72,6 +72,7 @@ func (s shop) run(ctx context.Context) error {
 		return err
 	})
 	var outbox *waybillasynq.Outbox
+	newServer := asynq.NewServer
 	ended := make(chan error)
 	if s.System == withOutbox {
 		st, err := db.openStore(ctx)
@@ -81,10 +82,10 @@ func (s shop) run(ctx context.Context) error {
 		if outbox, err = waybillasynq.NewOutbox(st, redis, config); err != nil {
 			return err
 		}
-		handler = outbox.Handler(handler)
+		newServer, handler = outbox.NewServer, outbox.Handler(handler)
 		go func() { ended <- outbox.Run(ctx) }()
 	}
-	if err := asynq.NewServer(redis, config).Start(handler); err != nil {
+	if err := newServer(redis, config).Start(handler); err != nil {
 		return err
 	}
 

@@ -35,6 +35,8 @@ func (l Load) Fire(ctx context.Context, s system.System) (Sample, error) {
 func (l Load) Drain(ctx context.Context, s system.System) (Sample, error) {
 	return l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
 		first, jobs := sync.OnceValue(time.Now), newCountdown(l.Jobs)
+		r.env.TaskCheck = l.TaskCheck
+		r.network.delay.Store(0) // until the backlog is there
 		app, err := r.open(ctx, s, func() {
 			time.Sleep(l.Work)
 			first()

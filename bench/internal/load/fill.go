@@ -60,7 +60,7 @@ func (r *run) fillHistory(ctx context.Context, n int) error {
 	if err := r.connect(ctx); err != nil {
 		return err
 	}
-	r.env.TaskCheck = quickCheck
+	r.env.TaskCheck = QuickCheck
 	err := r.runShop(ctx, system.AsynqOutbox, func(ctx context.Context, s *shop) error {
 		_, err := s.deliverN(ctx, 1)
 		sleep(ctx, afterwork)

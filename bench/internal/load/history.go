@@ -34,7 +34,7 @@ func (l Load) Checkpointed(ctx context.Context, past Past) (_ Sample, err error)
 		}
 	}
 	l.countsPages = l.OnMySQL
-	return l.inShop(ctx, system.AsynqOutbox, quickCheck, func(ctx context.Context, s *shop) (Sample, error) {
+	return l.inShop(ctx, system.AsynqOutbox, QuickCheck, func(ctx context.Context, s *shop) (Sample, error) {
 		if err := s.checkpoint(ctx); err != nil {
 			return nil, err
 		}

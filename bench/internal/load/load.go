@@ -24,14 +24,16 @@ type Load struct {
 	Postgres, MySQL, Redis, AMQP string // URLs
 	OnMySQL                      bool   // instead of PostgreSQL
 
-	Jobs     int
-	Slots    int
-	Work     time.Duration     // of one job
-	Delay    time.Duration     // of each answer of PostgreSQL and Redis, while jobs run
-	Length   time.Duration     // of a measurement of latency or of an idle system
-	Payloads []json.RawMessage // used in rotation; nil for small generated ones
-	NoWindow bool
-	Profile  string // the file for a CPU profile
+	Jobs      int
+	Slots     int
+	Work      time.Duration     // of one job
+	Delay     time.Duration     // of each answer of the database and Redis
+	Length    time.Duration     // of a measurement of latency or of an idle system
+	Payloads  []json.RawMessage // used in rotation; nil for small generated ones
+	NoWindow  bool
+	Ordered   bool          // all jobs have one ordered key
+	TaskCheck time.Duration // the TaskCheckInterval of Asynq's server in Drain
+	Profile   string        // the file for a CPU profile
 
 	shared      *run // has the database to use instead of an empty one
 	countsPages bool
@@ -50,13 +52,13 @@ type run struct {
 }
 
 func (l Load) newRun() *run {
-	env := system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots}
+	env := system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots, Ordered: l.Ordered}
 	return &run{Load: l, env: env, threads: map[string]thread{}}
 }
 
 // measure creates a database, calls f and removes everything.
 func (l Load) measure(ctx context.Context, f func(context.Context, *run) (Sample, error)) (_ Sample, err error) {
-	limit := 2*time.Minute + 3*l.Length + time.Duration(l.Jobs)*20*time.Millisecond
+	limit := 2*time.Minute + 3*l.Length + time.Duration(l.Jobs)*20*(time.Millisecond+l.Delay)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the run did not end within %s", limit))
 	defer cancel()
 	r := l.newRun()
@@ -71,6 +73,9 @@ func (l Load) measure(ctx context.Context, f func(context.Context, *run) (Sample
 const poolSize = 16
 
 func (r *run) connect(ctx context.Context) (err error) {
+	if err := r.addDelay(); err != nil {
+		return err
+	}
 	if s := r.shared; s != nil {
 		r.database, r.env.Name, r.env.Pool, r.env.DB, r.env.DSN = s.database, s.env.Name, s.env.Pool, s.env.DB, s.env.DSN
 		return nil
@@ -80,14 +85,6 @@ func (r *run) connect(ctx context.Context) (err error) {
 	}
 	if r.database, err = r.env.Database(ctx, r.Postgres); err != nil {
 		return err
-	}
-	if r.Delay > 0 {
-		if r.database, err = r.network.proxy(&r.env.Cleanup, r.database); err != nil {
-			return err
-		}
-		if r.env.Redis, err = r.network.proxy(&r.env.Cleanup, r.Redis); err != nil {
-			return err
-		}
 	}
 	config, err := pgxpool.ParseConfig(r.database)
 	if err != nil {

@@ -18,11 +18,30 @@ type network struct {
 	delay atomic.Int64 // in nanoseconds
 }
 
+// addDelay replaces the URLs of the database and Redis with those of proxies, if the run has a Delay.
+func (r *run) addDelay() (err error) {
+	if r.Delay == 0 {
+		return nil
+	}
+	database := &r.Postgres
+	if r.OnMySQL {
+		database = &r.MySQL
+	}
+	for _, server := range []*string{database, &r.Redis} {
+		if *server, err = r.network.proxy(&r.env.Cleanup, *server); err != nil {
+			return err
+		}
+	}
+	r.env.Redis = r.Redis
+	r.network.delay.Store(int64(r.Delay))
+	return nil
+}
+
 // proxy returns a URL on loopback that leads to the server.
 func (n *network) proxy(cleanup *scratch.Cleanup, server string) (string, error) {
 	u, err := url.Parse(server)
 	if err != nil || u.Port() == "" {
-		return "", errors.New("delay answers: the URLs of PostgreSQL and Redis need a host and a port")
+		return "", errors.New("delay answers: the URLs of the database and Redis need a host and a port")
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

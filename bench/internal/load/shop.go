@@ -15,8 +15,8 @@ const (
 	warmUp = 200 // tasks before a measurement, so that connections are open and statements are prepared
 	// afterwork is the time that a system gets for its last acks and deletes, which belong to the costs.
 	afterwork = 250 * time.Millisecond
-	// quickCheck replaces Asynq's sleep of 0.5 to 1.5 s after an empty poll, which would decide a short run.
-	quickCheck = 50 * time.Millisecond
+	// QuickCheck replaces Asynq's sleep of 0.5 to 1.5 s after an empty poll, which would decide a short run.
+	QuickCheck = 50 * time.Millisecond
 	// largestBacklog pauses the writers, so that they cannot take the processors away from the delivery for long.
 	largestBacklog = 1000
 )
@@ -55,7 +55,7 @@ func (l Load) RandomArrivals(ctx context.Context, s system.System) (Sample, erro
 
 // FullSpeed measures the rate and the costs while the writers work as fast as the system delivers.
 func (l Load) FullSpeed(ctx context.Context, s system.System) (Sample, error) {
-	return l.inShop(ctx, s, quickCheck, func(ctx context.Context, s *shop) (Sample, error) {
+	return l.inShop(ctx, s, QuickCheck, func(ctx context.Context, s *shop) (Sample, error) {
 		return s.sample(ctx, func() (time.Duration, error) {
 			end := time.Now().Add(l.Length)
 			more := func() bool {

@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -38,7 +39,7 @@ func (c *config) cases(forwarders []system.System) []benchCase {
 		all = append(all, c.ideal(slots))
 	}
 	queues := []load.Queue{load.Asynq, load.River, load.RiverApart, load.RabbitMQ, load.RabbitMQClassic, load.Local, load.SQLite}
-	all = slices.Concat(all, c.outboxCases(false), c.mysqlCases(), c.outboxCases(true))
+	all = slices.Concat(all, c.outboxCases(false), c.networkCases(), c.mysqlCases(), c.outboxCases(true))
 	return append(all, c.backends(queues), c.fireToRun("backends-latency", queues...))
 }
 
@@ -84,9 +85,9 @@ func (c *config) through() benchCase {
 
 func (c *config) outboxNetwork() benchCase {
 	l := c.load(appJobs/3, appSlots)
-	l.Work, l.Delay = 10*time.Millisecond, time.Millisecond
+	l.Work, l.Delay = 10*time.Millisecond, cmp.Or(l.Delay, time.Millisecond)
 	return benchCase{
-		name: "outbox-network", title: "Asynq Outbox, 10 slots, runs of 10 ms, answers 1 ms late",
+		name: "outbox-network", title: fmt.Sprintf("Asynq Outbox, 10 slots, runs of 10 ms, answers %s late", l.Delay),
 		rows:  c.systems(load.Load.Drain, l, system.AsynqOutbox, system.Asynq),
 		goals: []goal{faster(system.AsynqOutbox, system.Asynq, 0.82)},
 	}
@@ -124,7 +125,7 @@ func (c *config) idleRequests() benchCase {
 	waybill := []system.System{system.Local, system.AsynqLane, system.AsynqOutbox}
 	b := benchCase{
 		name: "idle", title: "requests without work", once: true, off: c.idle == 0,
-		rows: c.systems(load.Load.Idle, l, append(waybill, system.River)...),
+		rows: c.systems(load.Load.Idle, l, append(waybill, system.PollingOutbox, system.QuickAsynq, system.River)...),
 	}
 	for _, s := range waybill {
 		b.goals = append(b.goals, goal{System: s.Name, Figure: load.Transactions, AtMost: 2})

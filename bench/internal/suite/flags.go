@@ -30,7 +30,8 @@ type config struct {
 	selected              []benchCase
 }
 
-const defaultCases = "steady,fire,through,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal,table,history,mysql"
+const defaultCases = "steady,fire,through,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal," +
+	"table,network,history,mysql"
 
 func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
 	c := &config{slots: []int{laneSlots}, base: load.Load{
@@ -51,6 +52,7 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 	flags.DurationVar(&c.latency, "latency", 5*time.Second, "duration of a run that measures latency, or 0 for none")
 	flags.DurationVar(&c.idle, "idle", 10*time.Second, "how long the case idle counts requests, or 0 for none")
 	flags.DurationVar(&c.phase, "phase", 3*time.Second, "duration of a run of the table cases, or 0 for none")
+	flags.DurationVar(&c.base.Delay, "delay", 0, "delay each answer of the database and Redis by this `time`, as a network does")
 	flags.IntVar(&c.history, "history", 1_000_000, "old `events` in the history cases, or 0 for no such case")
 	flags.BoolVar(&c.base.NoWindow, "no-window", false, "enqueue all due deliveries at once, in the cases latency, ideal and backends")
 	flags.StringVar(&c.profile, "cpuprofile", "", "write a CPU profile of the last run that measures a rate of Waybill to this `file`")
@@ -59,8 +61,9 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 		return nil, err
 	case flags.NArg() > 0:
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
-	case c.runs < 1 || min(c.base.Jobs, c.history) < 0 || min(c.steady, c.latency, c.idle, c.phase) < 0:
-		return nil, errors.New("-runs must be at least 1, and -n, -history, -steady, -latency, -idle and -phase must not be negative")
+	case c.runs < 1 || min(c.base.Jobs, c.history) < 0 || min(c.steady, c.latency, c.idle, c.phase, c.base.Delay) < 0:
+		return nil, errors.New("-runs must be at least 1, and -n, -history, -steady, -latency, -idle, -phase and -delay " +
+			"must not be negative")
 	case c.base.Postgres == "" || c.base.MySQL == "" || c.base.Redis == "" || c.base.AMQP == "":
 		return nil, errors.New("WAYBILL_TEST_POSTGRES, WAYBILL_TEST_MYSQL, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP " +
 			"must be set: run `make bench`")

@@ -1,7 +1,9 @@
 package suite
 
 import (
+	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/waybill-go/waybill/bench/internal/load"
 	"github.com/waybill-go/waybill/bench/internal/system"
@@ -15,15 +17,22 @@ func (c *config) outboxCases(onMySQL bool) []benchCase {
 	ratio := func(s, peer system.System, figure load.Figure, atMost float64) goal {
 		return goal{System: s.Name, Figure: figure, Peers: []string{peer.Name}, AtMost: atMost}
 	}
+	polling, latency := system.PollingOutbox, 0.1
+	if onMySQL {
+		latency = 0.25
+	}
 	const toAsynq, toRabbit = "Asynq Outbox and a table that keeps its rows", "RabbitMQ Outbox and a table polled every 100 ms"
 	cases := []benchCase{{
 		name: "table-asynq-full", title: toAsynq + ", at full speed", off: c.phase == 0,
-		rows:  c.systems(load.Load.FullSpeed, l, asynq, kept),
-		goals: []goal{faster(asynq, kept, 0.6)},
+		rows:  c.systems(load.Load.FullSpeed, l, asynq, polling, kept),
+		goals: []goal{faster(asynq, kept, 0.7), faster(polling, kept, 0)},
 	}, {
 		name: "table-asynq-steady", title: toAsynq + ", 100 a second", off: c.phase == 0,
-		rows:  c.systems(load.Load.RandomArrivals, l, asynq, kept),
-		goals: []goal{ratio(asynq, kept, load.CPUWithDatabase, 0)},
+		rows: c.systems(load.Load.RandomArrivals, l, asynq, polling, kept, system.QuickAsynq),
+		goals: []goal{
+			ratio(asynq, kept, load.P50, latency), ratio(asynq, system.QuickAsynq, load.P50, 0),
+			ratio(asynq, kept, load.CPUWithDatabase, 0), ratio(asynq, polling, load.MachineCPU, 1.15),
+		},
 	}, {
 		name: "table-rabbitmq-full", title: toRabbit + ", at full speed", off: c.phase == 0,
 		rows:  c.systems(load.Load.FullSpeed, l, rabbit, table),
@@ -39,6 +48,24 @@ func (c *config) outboxCases(onMySQL bool) []benchCase {
 		}
 	}
 	return cases
+}
+
+// networkCases clear a backlog with servers that aren't on loopback, where round trips count for more than CPU.
+func (c *config) networkCases() []benchCase {
+	delay := cmp.Or(c.base.Delay, 2*time.Millisecond)
+	tasks, ordered := c.load(appJobs/3, appSlots), c.load(appJobs/20, appSlots)
+	tasks.Delay, tasks.Work, tasks.TaskCheck = delay, 10*time.Millisecond, load.QuickCheck
+	ordered.Delay, ordered.Ordered = delay, true
+	outbox, polling, kept := system.AsynqOutbox, system.PollingOutbox, system.KeptTable
+	return []benchCase{{
+		name: "network-table", title: fmt.Sprintf("10 slots, runs of 10 ms, answers %s late", delay),
+		rows:  c.systems(load.Load.Drain, tasks, outbox, polling, kept),
+		goals: []goal{faster(outbox, kept, 1.2), faster(polling, kept, 0)},
+	}, {
+		name: "network-ordered", title: fmt.Sprintf("one ordered key, empty runs, answers %s late", delay),
+		rows:  c.systems(load.Load.Drain, ordered, outbox, system.Local),
+		goals: []goal{faster(outbox, system.Local, 0.5)},
+	}}
 }
 
 func (c *config) largeHistory(onMySQL bool) benchCase {

@@ -25,6 +25,9 @@ var columns = []column{
 
 func (r report) printHead(out io.Writer) {
 	fmt.Fprintf(out, "%s, %d CPUs, PostgreSQL %s\nMySQL %s\n", r.Go, r.CPUs, r.Postgres, r.MySQL)
+	if r.DelayMS > 0 {
+		fmt.Fprintf(out, "the database and Redis answer %g ms late; most goals are set for loopback\n", r.DelayMS)
+	}
 	if r.Payloads > 0 {
 		fmt.Fprintf(out, "%d payloads from a file; the goals are set for small ones\n", r.Payloads)
 	}

@@ -13,6 +13,7 @@ type report struct {
 	Postgres string       `json:"postgres"`
 	MySQL    string       `json:"mysql"`
 	Payloads int          `json:"payloads"` // from a file
+	DelayMS  float64      `json:"delay_ms,omitempty"`
 	Cases    []caseResult `json:"cases"`
 }
 

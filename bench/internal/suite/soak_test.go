@@ -27,9 +27,9 @@ func TestShortRuns(t *testing.T) {
 		comparisons int
 	}{
 		{"-slots 4 -no-window -phase 0 -history 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
-			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 32},
-		{"-cases table,mysql-table -phase 200ms", "table-asynq-full table-asynq-steady table-rabbitmq-full table-rabbitmq-steady " +
-			"mysql-table-asynq-full mysql-table-asynq-steady mysql-table-rabbitmq-full mysql-table-rabbitmq-steady", 6},
+			"network-table network-ordered mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 35},
+		{"-cases table,mysql-table -phase 200ms -delay 1ms", "table-asynq-full table-asynq-steady table-rabbitmq-full table-rabbitmq-steady " +
+			"mysql-table-asynq-full mysql-table-asynq-steady mysql-table-rabbitmq-full mysql-table-rabbitmq-steady", 12},
 		{"-cases history,mysql-history -history 2500", "history mysql-history", 6},
 		{"-backends", "backends-rate backends-latency", 1},
 		{"-cases local-10,latency -only river,waybill-asynq -payloads " + file(t, "{}\r\n\n[1]"), "local-10 latency", 0},
@@ -66,7 +66,7 @@ func TestShortRuns(t *testing.T) {
 
 // dependsOnServers reports whether a figure needs a server on this machine, or one with a file for each table.
 func dependsOnServers(figure load.Figure) bool {
-	return figure == load.CPUWithDatabase || figure == load.Pages
+	return figure == load.CPUWithDatabase || figure == load.MachineCPU || figure == load.Pages
 }
 
 func TestTooSmallHistory(t *testing.T) {
@@ -85,6 +85,7 @@ func TestWrongFlags(t *testing.T) {
 		"-cases fire -only asynq":       "use some of plain-sql,river,waybill-local,waybill-outbox",
 		"-slots 0":                      "use numbers",
 		"-history -1":                   "must not be negative",
+		"-delay -1ms":                   "must not be negative",
 		"-runs 0":                       "at least 1",
 		"-payloads " + file(t, "{}\n{"): "line 2",
 		"-payloads " + file(t, "\n"):    "is empty",

@@ -49,6 +49,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer, forwarder
 
 func (c *config) run(ctx context.Context, tables, data io.Writer) (err error) {
 	all := report{Go: runtime.Version(), CPUs: runtime.GOMAXPROCS(0), Payloads: len(c.base.Payloads)}
+	all.DelayMS = c.base.Delay.Seconds() * 1000
 	if all.Postgres, err = c.base.Describe(ctx); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hibiken/asynq"
 	"github.com/jackc/pgx/v5"
@@ -27,12 +28,31 @@ var Asynq = System{Name: "asynq", Open: func(_ context.Context, e *Env) (Instanc
 			_, err := client.EnqueueContext(ctx, app.task(o))
 			return err
 		},
+		AddSQL: func(ctx context.Context, _ *sql.Tx, o Order) error {
+			_, err := client.EnqueueContext(ctx, app.task(o))
+			return err
+		},
 		Serve: app.server(app),
 	}, nil
 }}
 
 // AsynqOutbox is the same application with Waybill's Outbox.
 var AsynqOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	return openAsynqOutbox(ctx, e, true)
+}}
+
+// PollingOutbox is AsynqOutbox in a program that has kept asynq.NewServer.
+var PollingOutbox = System{Name: "waybill-outbox-polling", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	return openAsynqOutbox(ctx, e, false)
+}}
+
+// QuickAsynq is plain Asynq with a TaskCheckInterval of 10 ms, which is how a team gets a low latency without Waybill.
+var QuickAsynq = System{Name: "asynq-10ms", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	e.TaskCheck = 10 * time.Millisecond
+	return Asynq.Open(ctx, e)
+}}
+
+func openAsynqOutbox(ctx context.Context, e *Env, wakes bool) (Instance, error) {
 	app, err := newAsynqApp(e)
 	if err != nil {
 		return Instance{}, err
@@ -44,6 +64,9 @@ var AsynqOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context,
 	outbox, err := app.newOutbox(st)
 	if err != nil {
 		return Instance{}, err
+	}
+	if wakes {
+		app.newServer = outbox.NewServer
 	}
 	return Instance{
 		Add: func(ctx context.Context, tx pgx.Tx, o Order) error {
@@ -57,7 +80,7 @@ var AsynqOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context,
 		Serve: Together(outbox.Run, app.server(outbox.Handler(app))),
 		Store: st,
 	}, nil
-}}
+}
 
 // Composer returns the events that AsynqOutbox would write. Only one goroutine may use it.
 type Composer struct {
@@ -106,9 +129,10 @@ func (c *Composer) Compose(ctx context.Context, o Order) (event waybill.Event, d
 }
 
 type asynqApp struct {
-	env    *Env
-	redis  asynq.RedisConnOpt
-	config asynq.Config
+	env       *Env
+	redis     asynq.RedisConnOpt
+	config    asynq.Config
+	newServer func(asynq.RedisConnOpt, asynq.Config) *asynq.Server
 }
 
 func newAsynqApp(e *Env) (*asynqApp, error) {
@@ -119,11 +143,15 @@ func newAsynqApp(e *Env) (*asynqApp, error) {
 	e.DeleteAtEnd(e.Redis, e.Name)
 	return &asynqApp{e, redis, asynq.Config{
 		Concurrency: e.Slots, Queues: map[string]int{e.Name: 1}, LogLevel: asynq.FatalLevel, TaskCheckInterval: e.TaskCheck,
-	}}, nil
+	}, asynq.NewServer}, nil
 }
 
 func (a *asynqApp) newOutbox(st store.Store) (*waybillasynq.Outbox, error) {
-	outbox, err := waybillasynq.NewOutbox(st, a.redis, a.config, waybillasynq.OutboxOptions{Logger: log})
+	options := waybillasynq.OutboxOptions{Logger: log}
+	if a.env.Ordered {
+		options.Flows = &waybillasynq.Flows{a.env.Name: {Ordered: true}} // the type of the tasks is their key
+	}
+	outbox, err := waybillasynq.NewOutbox(st, a.redis, a.config, options)
 	if err == nil {
 		a.env.OnEnd(func(context.Context) error { return outbox.Close() })
 	}
@@ -141,7 +169,7 @@ func (a *asynqApp) ProcessTask(_ context.Context, task *asynq.Task) error {
 
 func (a *asynqApp) server(handler asynq.Handler) func(context.Context) error {
 	return func(ctx context.Context) error {
-		server := asynq.NewServer(a.redis, a.config)
+		server := a.newServer(a.redis, a.config)
 		if err := server.Start(handler); err != nil {
 			return err
 		}

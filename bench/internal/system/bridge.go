@@ -40,7 +40,11 @@ var PlainSQL = System{Name: "plain-sql", Open: func(ctx context.Context, e *Env)
 func openBridge(ctx context.Context, e *Env, queueURL string) (Instance, error) {
 	reg := waybill.NewRegistry()
 	waybill.Declare[Order](reg, Order{}.Kind())
-	waybill.On(reg, "job", func(context.Context, Order) error { e.Job(); return nil })
+	var options waybill.Options
+	if e.Ordered {
+		options.Flow = &waybill.Flow{Ordered: true, Key: waybill.KeyOf(Order.Kind)}
+	}
+	waybill.On(reg, "job", func(context.Context, Order) error { e.Job(); return nil }, options)
 	st, err := e.OpenStore(ctx, reg)
 	if err != nil {
 		return Instance{}, err

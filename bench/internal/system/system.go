@@ -46,6 +46,7 @@ type Env struct {
 	Receive   func(payload []byte) // if set, the handlers of Asynq and RabbitMQ call it before Job
 	Acks      bool                 // the consumer of RabbitMQ acknowledges each message after Job
 	TaskCheck time.Duration        // the TaskCheckInterval of Asynq's server
+	Ordered   bool                 // all jobs of Local and AsynqOutbox have one ordered key
 
 	notifyInterval time.Duration
 }
