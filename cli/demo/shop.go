@@ -110,7 +110,7 @@ func (s *shop) startAsynq() error {
 	if err := outbox.Every("expire-carts", "*/5 * * * *", asynq.NewTask("cart:expire", nil), inTaskQueue); err != nil {
 		return err
 	}
-	server := asynq.NewServer(redis, config)
+	server := outbox.NewServer(redis, config)
 	if err := server.Start(outbox.Handler(asynq.HandlerFunc(runTask))); err != nil {
 		return err
 	}

@@ -82,7 +82,7 @@ func main() {
 
 	mux := asynq.NewServeMux()
 	mux.HandleFunc(typeReceipt, sendReceipt)
-	server := asynq.NewServer(redis, config)
+	server := outbox.NewServer(redis, config)
 	if err := server.Start(outbox.Handler(mux)); err != nil {
 		log.Fatal(err)
 	}
