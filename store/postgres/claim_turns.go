@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flowrows"
 	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -28,7 +29,7 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 	receivers := []string{receiver}
 	from := c.dueFrom(receivers)
 	t := &turnTables{request: request, receiver: receiver, dueFrom: from[0], requestsFrom: c.requestsFrom(receivers, from)[0]}
-	t.notBeforeSQL = c.notBeforeSQL
+	t.notBeforeSQL, t.blocksKeySQL = c.notBeforeSQL, sqldb.BlocksKey(c.operations)
 	if c.tx != nil {
 		t.tx = joinedTurnTx{c}
 		err = f(t)
@@ -110,6 +111,7 @@ type turnTables struct {
 	receiver              string
 	dueFrom, requestsFrom time.Time
 	notBeforeSQL          func() string
+	blocksKeySQL          string
 
 	// These move the read positions after the turn.
 	claimed         []claimedRow
@@ -249,7 +251,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 		add(query(&found.Events, turns.ScanEvent, latestEventsSQL(t.notBeforeSQL()), named.Args{"ids": q.Events}))
 	}
 	if len(q.IDs) > 0 {
-		add(query(&found.Rows, turns.ScanRow, turnRowsSQL, named.Args{"ids": q.IDs}))
+		add(query(&found.Rows, turns.ScanRow, turnRowsSQL+` AND `+t.blocksKeySQL, named.Args{"ids": q.IDs}))
 	}
 	if len(q.Held) > 0 {
 		add(query(&found.Held, turns.ScanRow, heldOfKeysSQL, receiver, held, named.Args{"per_key": q.PerKey}))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -125,7 +126,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 		readInto(t, &found.Events, turns.ScanEvent, latestEventsSQL, named.Args{"ids": jsonArray(q.Events)})
 	}
 	for _, id := range q.IDs {
-		readInto(t, &found.Rows, turns.ScanRow, turnRowSQL, named.Args{"id": id})
+		readInto(t, &found.Rows, turns.ScanRow, turnRowSQL+` AND `+sqldb.BlocksKey(t.db), named.Args{"id": id})
 	}
 	for _, from := range q.Held {
 		args := named.Args{"key": int64(from.Key), "from_id": from.ID, "limit": q.PerKey}

@@ -14,7 +14,7 @@ import (
 
 // An expired delivery is cancelled, although nobody has decided that its batch can do without it. So once all members of a
 // batch with WaitForFailed have finished, the expired ones become failed. They then block the batch, and operators find,
-// retry and dismiss them like any other failure. Doing this at the expiry would block ordered keys.
+// retry and dismiss them like any other failure. They don't block their ordered keys, though.
 
 // failExpired fails the expired deliveries of a batch, except for locked ones. It reports whether there were any.
 func (t tables) failExpired(ctx context.Context, id int64) (found bool, err error) {

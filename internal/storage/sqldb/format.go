@@ -21,6 +21,10 @@ func HasExpired(db Tables) string {
 	return IfFormat9(db, `COALESCE(has_expired, `+byError+`)`, byError)
 }
 
+// BlocksKey returns the condition for a failed row of the history that holds up its ordered key. An expired member of a
+// batch can become failed before its key has moved on, but an expiry never blocks a key.
+func BlocksKey(db Tables) string { return `NOT ` + HasExpired(db) }
+
 // CancelledSums returns the sums of the three columns in which table tally counts cancelled deliveries.
 func CancelledSums(db Tables) string {
 	return IfFormat9(db, `sum(expired_deliveries), sum(cancelled), sum(withdrawn)`, `0, 0, 0`)
