@@ -279,6 +279,36 @@ func TestLimitGoesToWorkThatWillNotExpire(t *testing.T) {
 	}
 }
 
+func TestFirstBurstOfBulkWorkLetsNothingExpire(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		slots          int
+		takes, latency time.Duration
+		leastNews      int64
+	}{
+		"few slots":  {4, time.Second, 0, 75}, // the worker keeps one slot free for the codes
+		"many slots": {250, 23 * time.Second, 0, 240},
+		"quick runs": {4, time.Millisecond, 0, 240},
+		"slow queue": {20, time.Second, time.Second, 200},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			bubble.Slow(t)
+			m := newMailer(t, stores.SQLite(t))
+			limited := &waybill.Flow{Limit: waybill.Limit{Rate: 2, Per: time.Second}}
+			codes := m.on("code", "code", 0, waybill.Options{ExpiresAfter: 20 * time.Second, Flow: limited})
+			news := m.on("news", "news", c.takes, waybill.Options{})
+			m.run(newPlainQueue(c.latency), c.slots)
+			m.fire(240, mail("news", ""))
+			time.Sleep(time.Second)
+			m.fireEvery(time.Second, 5*time.Second, mail("code", ""))
+			time.Sleep(20 * time.Second)
+			if codes.Load() != 5 || news.Load() < c.leastNews {
+				t.Errorf("sent %d of 5 codes, and %d newsletters, want %d", codes.Load(), news.Load(), c.leastNews)
+			}
+		})
+	}
+}
+
 func TestNothingExpiresEarlyWithoutOverload(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

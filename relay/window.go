@@ -29,6 +29,7 @@ func (r *Relay) newWindow() *window.Window {
 		Lease:     r.lease,
 		MaxWait:   cmp.Or(r.config.MaxWait, r.expiry.maxWait(r.lease)),
 		Unordered: r.config.Unordered || r.queue.switcher != nil,
+		Urgent:    r.expiry.maxWait(r.lease) < window.DefaultMaxWait(r.lease),
 		Sleeps:    r.queue.mixed,
 	})
 }

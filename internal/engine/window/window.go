@@ -28,6 +28,10 @@ const (
 	smallest = 2      // so that a worker finds the next message when a run has ended
 	largest  = 10_000 // a larger one has no use, because looks are frequent
 
+	// urgentStart replaces start. Four slots need 50 seconds for 200 runs of a second, and work that can't wait that
+	// long would all expire. Fast workers only need four more looks to reach the usual size.
+	urgentStart = 16
+
 	largestShare = 100_000 // relays read all claimed rows
 
 	defaultMaxWait = 10 * time.Second
@@ -39,6 +43,7 @@ type Rules struct {
 	MaxWait   time.Duration // how long it should wait at most; defaults to 10s, or a quarter of the lease
 	Unordered bool          // the queue is not first in, first out
 	Sleeps    bool          // workers sleep for about a second when the queue is empty, as servers of Asynq do
+	Urgent    bool          // some messages are worthless after a long wait, so even the first ones must not fill the queue
 }
 
 // Window is one relay's window for one queue. It is not safe for concurrent use.
@@ -75,7 +80,11 @@ func New(now time.Time, rules Rules) *Window {
 	if rules.MaxWait == 0 {
 		rules.MaxWait = DefaultMaxWait(rules.Lease)
 	}
-	return &Window{rules: rules, size: start, lookedAt: now, losses: losses{takenAt: now}}
+	size := start
+	if rules.Urgent {
+		size = urgentStart
+	}
+	return &Window{rules: rules, size: size, lookedAt: now, losses: losses{takenAt: now}}
 }
 
 // Room returns how many messages may be sent now. A window that is nearly full has no
