@@ -99,6 +99,7 @@ func (a *app) withSelection(cmd *cobra.Command, args []string, filter *store.Fil
 func addOwnIDFlags(flags *pflag.FlagSet, own *port.OwnIDs, verb string) {
 	flags.Func("dedupe-key", verb+" the event with this dedupe `key`", once(&own.DedupeKey))
 	flags.Func("correlation-id", verb+" the events with this correlation `id`", once(&own.CorrelationID))
+	flags.Func("message-id", verb+" the RabbitMQ messages with this `id`", once(&own.MessageID))
 }
 
 // selectOwn restricts a filter to the events with a producer's own ids, and prints what that leaves out.
@@ -140,7 +141,7 @@ func deliveryID(ctx context.Context, st store.Store, kind, arg string) (int64, e
 	id, err := ops.FindTask(ctx, st, arg)
 	if isNotFound(err) {
 		return 0, usagef("%q is not an id: use a number, as `bridge list` prints it, or the id of an Asynq task, "+
-			"or add --dedupe-key or --correlation-id", arg)
+			"or add --message-id, --dedupe-key or --correlation-id", arg)
 	}
 	return id, err
 }

@@ -80,6 +80,10 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 	if hasTasks {
 		heading = slices.Insert(heading, taskColumn, "TASK")
 	}
+	hasMessages := slices.ContainsFunc(deliveries, func(d store.Delivery) bool { return d.MessageID != "" })
+	if hasMessages {
+		heading = slices.Insert(heading, len(heading)-1, "EXCHANGE", "KEY", "TYPE", "MESSAGE")
+	}
 	hasPayloads := slices.ContainsFunc(deliveries, func(d store.Delivery) bool { return d.PayloadStart != "" })
 	if hasPayloads {
 		heading = slices.Insert(heading, len(heading)-1, "PAYLOAD")
@@ -96,6 +100,11 @@ func printDeliveries(out io.Writer, deliveries []store.Delivery, now time.Time) 
 		}
 		if hasTasks {
 			cells = slices.Insert(cells, taskColumn, any(cmp.Or(ops.Brief(d.TaskID), "-")))
+		}
+		if hasMessages {
+			for _, text := range []string{d.Exchange, d.RoutingKey, d.MessageType, d.MessageID} {
+				cells = slices.Insert(cells, len(cells)-1, any(cmp.Or(ops.Brief(text), "-")))
+			}
 		}
 		if hasPayloads {
 			cells = slices.Insert(cells, len(cells)-1, any(cmp.Or(shorten(ops.Brief(d.PayloadStart), payloadWidth), "-")))

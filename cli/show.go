@@ -48,9 +48,9 @@ ID is a delivery's number, or an Asynq task's id as asynqmon shows it. If your t
 numbers, write "delivery 4711" or "task 4711" to say which you mean. Any task from asynq.Outbox
 can be found, but one written by an earlier release must be among the newest 100,000 events.
 
-ID can also be a dedupe key or a correlation id. If that is a number, use --dedupe-key or
---correlation-id. The search for a correlation id covers events with unfinished or failed
-deliveries, the newest 100,000 events, and all events since --since.
+ID can also be a dedupe key, a correlation id or a RabbitMQ message's id. If that is a number, use
+--dedupe-key, --correlation-id or --message-id. The search for the last two covers events with
+unfinished or failed deliveries, the newest 100,000 events, and all events since --since.
 
 --payload searches for a value in the payloads of the newest 100,000 events, or of all events
 since --since, and prints the newest 20 matches. KEY is a field of the payload, or a path such
@@ -85,7 +85,7 @@ func (a *app) show(cmd *cobra.Command, args []string, f showFlags) error {
 	own := f.own != (port.OwnIDs{})
 	switch {
 	case own && (search || len(args) > 0):
-		return usagef("--dedupe-key and --correlation-id exclude an id and --payload: remove one")
+		return usagef("--message-id, --dedupe-key and --correlation-id exclude an id and --payload: remove one")
 	case own:
 		return a.withStore(cmd, func(st store.Store) error { return a.showOwn(cmd, st, f) })
 	case search && len(args) > 0:
@@ -112,7 +112,7 @@ func (a *app) show(cmd *cobra.Command, args []string, f showFlags) error {
 		if kind != ofDelivery {
 			id, err = a.shownID(cmd.Context(), st, kind, ids[0])
 			if isNotFound(err) && kind == "" && ids[0] != "" {
-				f.own = port.OwnIDs{DedupeKey: ids[0], CorrelationID: ids[0], Either: true}
+				f.own = port.OwnIDs{DedupeKey: ids[0], CorrelationID: ids[0], MessageID: ids[0], Either: true}
 				ownErr := a.showOwn(cmd, st, f)
 				if !isNotFound(ownErr) {
 					return ownErr
@@ -200,6 +200,10 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 	fmt.Fprintf(out, "\ndelivery %d of event %d %s\n", d.ID, d.EventID, event)
 	if d.TaskID != "" {
 		fmt.Fprintln(out, printable(fmt.Sprintf("task %s of type %s in queue %s", d.TaskID, d.TaskType, d.AsynqQueue)))
+	}
+	if d.MessageID != "" {
+		fmt.Fprintln(out, printable(fmt.Sprintf("message %s of type %q to exchange %q with key %q",
+			d.MessageID, d.MessageType, d.Exchange, d.RoutingKey)))
 	}
 	if d.Batch != 0 {
 		fmt.Fprintf(out, "part of batch %d\n", d.Batch)

@@ -58,7 +58,7 @@ func List(ctx context.Context, st store.Store, filter store.Filter) (page []stor
 		return []store.Delivery{}, 0, typed(read.CheckNames(ctx, st, filter)) // not null in JSON
 	}
 	read.ShowPlaceholders(page)
-	if err := cmp.Or(read.ShowTasks(ctx, st, page), read.ShowFailureEvents(ctx, st, page)); err != nil {
+	if err := cmp.Or(read.ShowOutboxFields(ctx, st, page), read.ShowFailureEvents(ctx, st, page)); err != nil {
 		return nil, 0, err
 	}
 	if err := read.ShowBatches(ctx, st, page); err != nil {

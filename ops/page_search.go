@@ -103,7 +103,7 @@ func namesInUse(ctx context.Context, st store.Store, key string) ([]Name, error)
 			return nil, err
 		}
 		read.ShowPlaceholders(sample)
-		if err := read.ShowTasks(ctx, st, sample); err != nil {
+		if err := read.ShowOutboxFields(ctx, st, sample); err != nil {
 			return nil, err
 		}
 		for _, d := range sample {

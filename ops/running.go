@@ -63,7 +63,7 @@ func slotsOf(ctx context.Context, st store.Store, now *read.Backlog) (*Slots, er
 	for _, receiver := range now.Receivers {
 		running = append(running, receiver.Runs...)
 	}
-	if err := read.ShowTasks(ctx, st, running); err != nil {
+	if err := read.ShowOutboxFields(ctx, st, running); err != nil {
 		return nil, err
 	}
 	slots := &Slots{At: now.At, Receivers: []ReceiverSlots{}, Runs: []Run{}}

@@ -37,6 +37,11 @@ type Delivery struct {
 	AsynqQueue string `json:"asynq_queue,omitempty" dashboard:"show"`
 	TaskType   string `json:"task_type,omitempty" dashboard:"show"`
 	TaskID     string `json:"task_id,omitempty" dashboard:"show"`
+	// Package ops sets these four for a message of a RabbitMQ Outbox. The default exchange is empty.
+	Exchange    string `json:"exchange,omitempty" dashboard:"show"`
+	RoutingKey  string `json:"routing_key,omitempty" dashboard:"hide"`
+	MessageType string `json:"message_type,omitempty" dashboard:"show"`
+	MessageID   string `json:"message_id,omitempty" dashboard:"hide"`
 	// PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it.
 	// It ends with … if the payload is longer. It is only … if the list has left out a large payload.
 	PayloadStart string `json:"payload_start,omitempty" dashboard:"hide"`

@@ -372,7 +372,7 @@ func (c *concealed) Events(ctx context.Context, filter store.EventFilter) ([]*wa
 	c.hideRest(all, "Headers", "Payload")
 	for _, event := range all {
 		for name, value := range event.Headers {
-			event.Headers[name] = shownHeader(name, value)
+			event.Headers[name] = shownHeader(event.Name, name, value)
 		}
 		if event.Name == "waybill.action" {
 			event.Payload = searchedError.ReplaceAll(event.Payload, []byte(`"error":"`+secrets.Hidden+`"`))
@@ -390,10 +390,14 @@ func (c *concealed) FindEvents(ctx context.Context, search store.Search) ([]*way
 }
 
 // shownHeader returns what all users may see of a header.
-func shownHeader(name, value string) string {
+func shownHeader(event, name, value string) string {
 	switch name {
 	case "traceparent":
 		return value
+	case stored.ExchangeHeader, stored.MessageTypeHeader: // unlike these, a routing key or an id often names a customer
+		if event == stored.RabbitMQOutbox {
+			return value
+		}
 	case stored.AsynqHeader: // package ops names a task by these two; the rest has the task's own headers
 		var task struct {
 			ID   string `json:"id"`

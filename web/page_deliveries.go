@@ -158,6 +158,7 @@ var searchNameOf = map[ops.NameKind]string{
 	ops.KindKey:      "target",
 	"dedupe key":     "dedupe_key",
 	"correlation id": "correlation_id",
+	"message id":     "message_id",
 }
 
 // findWord leads to the search that a plain word means, or lets the user choose. It never replaces a typed word.
@@ -181,11 +182,14 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 	// A producer's own id is a better match than a part of a name.
 	isWhole := func(name ops.Name) bool { return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain) }
 	if !slices.ContainsFunc(names, isWhole) && q.own == (port.OwnIDs{}) {
-		for i, own := range []port.OwnIDs{{DedupeKey: q.plain}, {CorrelationID: q.plain}} {
+		for i, own := range []port.OwnIDs{{DedupeKey: q.plain}, {CorrelationID: q.plain}, {MessageID: q.plain}} {
+			if own.MessageID != "" && r.api && slices.ContainsFunc(names, isWhole) {
+				break // a script can't choose, and its search must keep working if a message has the same id
+			}
 			found, err := selection.ByOwnIDs(r.Context(), r.Store, own, &store.Filter{Since: q.Since})
 			if page.Note = found.Note; found.Events != nil || found.Incoming != nil {
 				names = slices.DeleteFunc(names, func(name ops.Name) bool { return !isWhole(name) })
-				names = append(names, ops.Name{Kind: []ops.NameKind{"dedupe key", "correlation id"}[i], Value: q.plain})
+				names = append(names, ops.Name{Kind: []ops.NameKind{"dedupe key", "correlation id", "message id"}[i], Value: q.plain})
 			} else if statusOf(err) == http.StatusServiceUnavailable {
 				return nil, err
 			}

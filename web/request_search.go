@@ -17,8 +17,12 @@ import (
 )
 
 var (
-	otherWords  = []string{"receiver:", "target:", "event:", "type:", "error:", "batch:", "dedupe_key:", "correlation_id:", "since:1h"}
-	searchNames = []string{"status", "receiver", "target", "event", "type", "error", "dedupe_key", "correlation_id", "since"}
+	otherWords = []string{
+		"receiver:", "target:", "event:", "type:", "error:", "batch:", "dedupe_key:", "correlation_id:", "message_id:", "since:1h",
+	}
+	searchNames = []string{
+		"status", "receiver", "target", "event", "type", "error", "dedupe_key", "correlation_id", "message_id", "since",
+	}
 )
 
 // searchWords are what a search can have, in the order in which the search field offers them.
@@ -141,6 +145,8 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			q.own.DedupeKey = value
 		case "correlation_id":
 			q.own.CorrelationID = value
+		case "message_id":
+			q.own.MessageID = value
 		case "since":
 			if q.Since, err = parse.Since(value, now); err != nil {
 				return bad("%s: %w", word, err)

@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/store"
 )
@@ -32,10 +33,10 @@ const (
 // texts returns everything that is text, by the name that operators see.
 func (m *publishing) texts() map[string]*string {
 	return map[string]*string{
-		"exchange": &m.exchange, "key": &m.key,
+		stored.ExchangeHeader: &m.exchange, stored.RoutingKeyHeader: &m.key,
 		"content_type": &m.ContentType, "content_encoding": &m.ContentEncoding,
 		"correlation_id": &m.CorrelationId, "reply_to": &m.ReplyTo, "expiration": &m.Expiration,
-		"message_id": &m.MessageId, "type": &m.Type, "user_id": &m.UserId, "app_id": &m.AppId,
+		stored.MessageIDHeader: &m.MessageId, stored.MessageTypeHeader: &m.Type, "user_id": &m.UserId, "app_id": &m.AppId,
 	}
 }
 

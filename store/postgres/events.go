@@ -49,7 +49,7 @@ func (o *operations) FindByOwnIDs(ctx context.Context, ids port.OwnIDs, since ti
 	if err != nil {
 		return port.Matches{}, err
 	}
-	tables := rows.OwnIDTables{Prefix: "waybill.", HasIncoming: exists}
+	tables := rows.OwnIDTables{Prefix: "waybill.", HasIncoming: exists, InHeaders: `strpos(headers::text, %s::text) > 0`}
 	return rows.FindByOwnIDs(ctx, o.searching(), tables, ids, eventConditions(store.EventFilter{Since: since}))
 }
 

@@ -1,6 +1,7 @@
 package read
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"math"
@@ -81,14 +82,15 @@ func ShowPlaceholders(deliveries []store.Delivery) {
 	}
 }
 
-// ShowTasks sets the queue, the type and the id of the deliveries that are Asynq's tasks.
-func ShowTasks(ctx context.Context, st store.Store, deliveries []store.Delivery) error {
-	byEvent := map[int64]*store.Delivery{} // the event of a task has one delivery
+// ShowOutboxFields sets the queue, the type and the id of the deliveries that are Asynq's tasks, and the
+// route, the type and the id of RabbitMQ's messages.
+func ShowOutboxFields(ctx context.Context, st store.Store, deliveries []store.Delivery) error {
+	byEvent := map[int64]*store.Delivery{} // such an event has one delivery
 	var ids []int64
 	for i := range deliveries {
 		d := &deliveries[i]
 		d.AsynqQueue = stored.AsynqQueue(d.Receiver)
-		if d.AsynqQueue != "" {
+		if d.AsynqQueue != "" || d.Receiver == stored.RabbitMQOutbox {
 			byEvent[d.EventID] = d
 			ids = append(ids, d.EventID)
 		}
@@ -100,13 +102,21 @@ func ShowTasks(ctx context.Context, st store.Store, deliveries []store.Delivery)
 		}
 		for _, event := range events {
 			var task struct{ ID, Type string }
-			if json.Unmarshal([]byte(event.Headers[stored.AsynqHeader]), &task) == nil {
-				d := byEvent[event.ID]
+			if d := byEvent[event.ID]; d.Receiver == stored.RabbitMQOutbox {
+				showMessage(d, event)
+			} else if json.Unmarshal([]byte(event.Headers[stored.AsynqHeader]), &task) == nil {
 				d.TaskID, d.TaskType = task.ID, task.Type
 			}
 		}
 	}
 	return nil
+}
+
+func showMessage(d *store.Delivery, event *waybill.Event) {
+	run := waybill.Delivery{Event: event, Receiver: d.Receiver}
+	d.Exchange, d.RoutingKey = event.Headers[stored.ExchangeHeader], event.Headers[stored.RoutingKeyHeader]
+	d.MessageType = event.Headers[stored.MessageTypeHeader]
+	d.MessageID = cmp.Or(event.Headers[stored.MessageIDHeader], run.IdempotencyKey())
 }
 
 // IsDeletedTask reports whether Asynq's tools or the Inspector have deleted the task. Asynq cannot bring such a

@@ -36,7 +36,8 @@ func ByOwnIDs(ctx context.Context, st store.Store, ids port.OwnIDs, filter *stor
 	if ids == (port.OwnIDs{}) {
 		return found, nil
 	}
-	if text := ids.DedupeKey + " " + ids.CorrelationID; utf8.ValidString(text) && !strings.Contains(text, "\x00") {
+	text := ids.DedupeKey + " " + ids.CorrelationID + " " + ids.MessageID
+	if utf8.ValidString(text) && !strings.Contains(text, "\x00") {
 		if found.Matches, err = port.Of(st).FindByOwnIDs(ctx, ids, filter.Since); err != nil {
 			return found, err
 		}

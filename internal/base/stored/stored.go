@@ -56,6 +56,14 @@ const (
 	RabbitMQOutbox = OwnPrefix + "rabbitmq"
 )
 
+// Operators recognize a recorded RabbitMQ message by these headers of its event. An empty value has no header.
+const (
+	ExchangeHeader    = "exchange"
+	RoutingKeyHeader  = "key"
+	MessageTypeHeader = "type"
+	MessageIDHeader   = "message_id" // without it, the message's id is the idempotency key of its delivery
+)
+
 // Forever is the Timeout and the GiveUpAfter of an Asynq Outbox's receiver, so that a task's own options are the
 // only limits. It is part of the digest of a process.
 const Forever = 100 * 365 * 24 * time.Hour

@@ -3,6 +3,7 @@ package port
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -12,20 +13,24 @@ import (
 // OwnIDs select events by the ids that their producer gave them.
 type OwnIDs struct {
 	DedupeKey, CorrelationID string
-	Either                   bool // both have the same value, and one match is enough
+	MessageID                string // of a RabbitMQ Outbox; it is searched like a correlation id
+	Either                   bool   // all have the same value, and one match is enough
 }
 
 func (ids OwnIDs) String() string {
-	key, id := fmt.Sprintf("the dedupe key %q", ids.DedupeKey), fmt.Sprintf("the correlation id %q", ids.CorrelationID)
-	switch {
-	case ids.Either:
-		return "the dedupe key or " + id
-	case ids.DedupeKey == "":
-		return id
-	case ids.CorrelationID == "":
-		return key
+	if ids.Either {
+		return fmt.Sprintf("the dedupe key or the correlation id %q, or that message id", ids.DedupeKey)
 	}
-	return key + " and " + id
+	var parts []string
+	add := func(name, value string) {
+		if value != "" {
+			parts = append(parts, fmt.Sprintf("the %s %q", name, value))
+		}
+	}
+	add("dedupe key", ids.DedupeKey)
+	add("correlation id", ids.CorrelationID)
+	add("message id", ids.MessageID)
+	return strings.Join(parts, " and ")
 }
 
 // SearchedEvents is how many of the newest events a search for a correlation id reads. It also limits the matches.

@@ -48,7 +48,7 @@ func Explain(
 		history[attempt.DeliveryID] = append(history[attempt.DeliveryID], attempt)
 	}
 	read.ShowPlaceholders(deliveries)
-	if err := read.ShowTasks(ctx, st, deliveries); err != nil {
+	if err := read.ShowOutboxFields(ctx, st, deliveries); err != nil {
 		return nil, err
 	}
 	if err := read.ShowFailureEvents(ctx, st, deliveries); err != nil {

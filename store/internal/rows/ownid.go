@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -17,6 +18,7 @@ type OwnIDTables struct {
 	HasIncoming bool
 	IsFailed    string // the condition of the index of failed deliveries, if that is not a partial one
 	TextType    string // for a CAST, if it is not text
+	InHeaders   string // the condition that the headers contain the text %s, if there is no function instr
 }
 
 // ownIDQueries has the parts of one statement. That reads all tables, because a relay can fire an incoming row
@@ -31,13 +33,14 @@ func (q ownIDQueries) byDedupeKey(key string) string {
 }
 
 // byCorrelation has no index. The subqueries keep the planner from a join, which would read all events.
-func (q ownIDQueries) byCorrelation(inPeriod string) string {
+func (q ownIDQueries) byCorrelation(since *Where) string {
+	inPeriod := fmt.Sprint(since.Args != nil, " AND ", since.SQL())
 	event := q.Prefix + `event`
 	older := fmt.Sprintf(`(SELECT id FROM %s ORDER BY id DESC LIMIT 1 OFFSET %d)`, event, port.SearchedEvents)
 	eventMatches := `(SELECT ` + q.matches + ` FROM ` + event + ` WHERE id = event_id)`
 	isOldest := `id = (SELECT min(id) FROM ` + event + `)`
 	return `
-SELECT 'event', id FROM ` + event + ` WHERE id > COALESCE(` + older + `, 0) AND ` + q.matches + `
+SELECT 'event' AS kind, id FROM ` + event + ` WHERE id > COALESCE(` + older + `, 0) AND ` + q.matches + `
  UNION SELECT 'event', id FROM ` + event + ` WHERE ` + inPeriod + ` AND ` + q.matches + `
  UNION SELECT 'event', event_id FROM ` + q.Prefix + `delivery WHERE ` + eventMatches + `
  UNION SELECT 'event', event_id FROM ` + q.Prefix + `history
@@ -63,7 +66,7 @@ func FindByOwnIDs(
 	byCorrelation := ids.DedupeKey == "" || ids.Either
 	var where Where
 	if byCorrelation {
-		where.Args = since.Args
+		where.Args = slices.Clone(since.Args)
 	}
 	where.AddIf(ids.Either, "%s IN (dedupe_key, correlation_id)", ids.DedupeKey)
 	where.AddIf(!ids.Either && ids.DedupeKey != "", "dedupe_key = %s", ids.DedupeKey)
@@ -71,14 +74,25 @@ func FindByOwnIDs(
 
 	q := ownIDQueries{tables, where.SQL()}
 	var queries []string
+	if tables.HasIncoming && (ids.MessageID == "" || ids.Either) { // an incoming row is never a message
+		queries = append(queries, q.amongIncoming())
+	}
+	if ids.MessageID != "" {
+		generated, err := tables.findGeneratedID(ctx, db, ids.MessageID, since)
+		if err != nil {
+			return port.Matches{}, fmt.Errorf("search for %s: %w", ids, err)
+		}
+		operator := ` AND `
+		if ids.Either {
+			operator = ` OR `
+		}
+		q.matches = `(` + q.matches + operator + tables.hasMessageID(&where, ids.MessageID, generated) + `)`
+	}
 	if byCorrelation {
-		queries = append(queries, q.byCorrelation(fmt.Sprint(since.Args != nil, " AND ", since.SQL())))
+		queries = append(queries, q.byCorrelation(since))
 	}
 	if ids.DedupeKey != "" {
 		queries = append(queries, q.byDedupeKey(where.Param(ids.DedupeKey)))
-	}
-	if tables.HasIncoming {
-		queries = append(queries, q.amongIncoming())
 	}
 	text := fmt.Sprint(strings.Join(queries, "\n UNION "), "\n ORDER BY 1, 2 DESC LIMIT ", port.SearchedEvents+2)
 
