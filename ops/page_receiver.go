@@ -18,8 +18,9 @@ import (
 type ReceiverDetails struct {
 	*Receiver
 	Times    Times        `json:"times"`
-	Limits   []LimitState `json:"limits"`       // empty without order and limits
-	BusyKeys []BusyKey    `json:"busiest_keys"` // at most 10, most deliveries first
+	Limits   []LimitState `json:"limits"`              // empty without order and limits
+	BusyKeys []BusyKey    `json:"busiest_keys"`        // at most 10, most deliveries first
+	TaskRuns *TaskRuns    `json:"task_runs,omitempty"` // only for an Asynq queue with recent attempts
 }
 
 // BusyKey is a key with owed deliveries. It is plumbing for the commands and the dashboard.
@@ -46,7 +47,14 @@ func (r *Report) Details(ctx context.Context, st store.Store, key string) (*Rece
 		return nil, typed(input.NotFoundf("%w", read.UnknownReceiver(key, known)))
 	}
 	d := &ReceiverDetails{Receiver: r.Receivers[i], Limits: []LimitState{}, BusyKeys: []BusyKey{}}
-	attempts, err := st.History(ctx, store.HistoryFilter{Receivers: r.state.Renames.Keys(key), Limit: timedAttempts})
+	newest := store.HistoryFilter{Receivers: r.state.Renames.Keys(key), Limit: timedAttempts}
+	if d.AsynqQueue != "" {
+		newest.Limit = taskAttempts
+	}
+	attempts, err := st.History(ctx, newest)
+	if err == nil && d.AsynqQueue != "" {
+		d.TaskRuns, err = r.taskRunsOf(ctx, st, attempts)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package ops_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,4 +158,46 @@ func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+// steadyHistory repeats its attempts without end, one every 12 milliseconds.
+type steadyHistory struct{ store.Store }
+
+func (s steadyHistory) History(ctx context.Context, filter store.HistoryFilter) ([]store.Attempt, error) {
+	all, err := s.Store.History(ctx, filter)
+	all = slices.Repeat(all, filter.Limit)[:filter.Limit]
+	for i := range all {
+		all[i].EndedAt = time.Now().Add(-time.Duration(i+1) * 12 * time.Millisecond)
+		all[i].TakenAt = all[i].EndedAt.Add(-time.Duration(all[i].EventID) * time.Second)
+	}
+	return all, err
+}
+
+func TestRunsOfTaskTypesInAQueueWithKeys(t *testing.T) {
+	onEachStore(t, func(b *storeBundle) {
+		key := b.declareQueue("bulk", &waybill.Flow{PerKey: waybill.Limit{Concurrency: 10}})
+		b.end(key, failed) // the first claim only applies the rules
+		b.enqueue(1, key, "old", "acme", false)
+		b.end(key, store.Ack{Status: waybill.Succeeded})
+		time.Sleep(2 * time.Hour)
+		b.enqueue(1, key, "sync", "acme", false)
+		b.end(key, store.Ack{Status: waybill.Pending, Error: "busy"})
+		b.end(key, failed)
+		b.enqueue(2, key, "mail", "acme", false)
+		b.end(key, store.Ack{Status: waybill.Succeeded})
+
+		report, err := ops.Status(b.Context(), b, nil)
+		b.must(err)
+		figures := func(st store.Store) (all []string) {
+			details, err := report.Details(b.Context(), st, key)
+			b.must(err)
+			for _, r := range details.TaskRuns.Types {
+				all = append(all, fmt.Sprintf("%s %.2g/min %d/%d/%d %.0fs", r.Type, r.DonePerMinute, r.Succeeded, r.Errors, r.Failed, r.Run.P99))
+			}
+			return all
+		}
+		equal(b, "a quiet queue", figures(b), []string{"sync 0/min 0/2/1 0s", "mail 0.033/min 2/0/0 0s"})
+		equal(b, "a busy queue", figures(steadyHistory{b}),
+			[]string{"sync 0/min 0/2000/1000 2s", "mail 2e+03/min 2000/0/0 4s", "old 1e+03/min 1000/0/0 1s"})
+	})
 }

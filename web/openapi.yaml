@@ -26,7 +26,8 @@ paths:
     get:
       summary: Find deliveries, newest first
       description: An id in q, or event:ID, leads to that delivery or event with the status 303.
-        Here and in actions, q also takes dedupe_key:KEY and correlation_id:ID. If no event matches, the status is 404,
+        Here and in actions, q also takes dedupe_key:KEY, correlation_id:ID and message_id:ID.
+        If no event matches, the status is 404,
         or 400 if a matching incoming row is not fired yet. batch:ID selects the deliveries of a batch. Only a retry
         includes the failures of its nested batches.
       parameters:
@@ -780,6 +781,9 @@ components:
               event_recorded_at:
                   type: string
                   format: date-time
+              exchange:
+                  description: Package ops sets these four for a message of a RabbitMQ Outbox. The default exchange is empty.
+                  type: string
               failure_event:
                   description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
                   type: string
@@ -807,6 +811,10 @@ components:
                   type: integer
               max_attempts:
                   type: integer
+              message_id:
+                  type: string
+              message_type:
+                  type: string
               pause:
                   $ref: '#/components/schemas/store.Pause'
                   description: of its receiver or lane
@@ -819,6 +827,8 @@ components:
               replaced_by:
                   description: 'ReplacedBy is the delivery of a newer event for which this one was cancelled: see waybill.Flow.Latest.'
                   type: integer
+              routing_key:
+                  type: string
               settled_at:
                   type: string
                   format: date-time
@@ -1402,6 +1412,9 @@ components:
                   type: string
               event_id:
                   type: integer
+              exchange:
+                  description: Package ops sets these four for a message of a RabbitMQ Outbox. The default exchange is empty.
+                  type: string
               failure_event:
                   description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
                   type: string
@@ -1421,10 +1434,16 @@ components:
                   type: integer
               max_attempts:
                   type: integer
+              message_id:
+                  type: string
+              message_type:
+                  type: string
               payload_start:
                   description: PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it. It ends with … if the payload is longer. It is only … if the list has left out a large payload.
                   type: string
               receiver:
+                  type: string
+              routing_key:
                   type: string
               settled_at:
                   type: string
@@ -1610,6 +1629,18 @@ components:
               unplanned_since:
                   type: string
                   format: date-time
+      ops.TaskRuns:
+          type: object
+          required: [seconds, task_types]
+          properties:
+              seconds:
+                  description: the time that they cover
+                  type: number
+              task_types:
+                  description: 'at most 100: those with the most failed attempts, and then the busiest'
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.TaskTypeRuns'
       ops.TaskType:
           type: object
           required: [failed, retrying, running, scheduled, task_type, waiting]
@@ -1626,6 +1657,24 @@ components:
                   type: string
               waiting:
                   type: integer
+      ops.TaskTypeRuns:
+          type: object
+          required: [done_per_minute, failed, failed_attempts, run, succeeded, task_type]
+          properties:
+              done_per_minute:
+                  type: number
+              failed:
+                  description: for good
+                  type: integer
+              failed_attempts:
+                  description: with those that failed for good
+                  type: integer
+              run:
+                  $ref: '#/components/schemas/ops.Spread'
+              succeeded:
+                  type: integer
+              task_type:
+                  type: string
       ops.Times:
           type: object
           required: [database, queue, run]
@@ -1802,6 +1851,9 @@ components:
                   type: string
               event_id:
                   type: integer
+              exchange:
+                  description: Package ops sets these four for a message of a RabbitMQ Outbox. The default exchange is empty.
+                  type: string
               failure_event:
                   description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
                   type: string
@@ -1818,10 +1870,16 @@ components:
                   type: integer
               max_attempts:
                   type: integer
+              message_id:
+                  type: string
+              message_type:
+                  type: string
               payload_start:
                   description: PayloadStart has up to 200 characters of the payload. Only lists of the dashboard and of the command set it. It ends with … if the payload is longer. It is only … if the list has left out a large payload.
                   type: string
               receiver:
+                  type: string
+              routing_key:
                   type: string
               settled_at:
                   type: string
@@ -2150,6 +2208,9 @@ components:
               event_recorded_at:
                   type: string
                   format: date-time
+              exchange:
+                  description: Package ops sets these four for a message of a RabbitMQ Outbox. The default exchange is empty.
+                  type: string
               failure_event:
                   description: FailureEvent is set by package ops for a failed or cancelled delivery. It names the failure event that has already fired for it, whose effects a retry won't undo.
                   type: string
@@ -2180,6 +2241,10 @@ components:
                   type: integer
               max_attempts:
                   type: integer
+              message_id:
+                  type: string
+              message_type:
+                  type: string
               pause:
                   $ref: '#/components/schemas/store.Pause'
                   description: of its receiver or lane
@@ -2192,6 +2257,8 @@ components:
               replaced_by:
                   description: 'ReplacedBy is the delivery of a newer event for which this one was cancelled: see waybill.Flow.Latest.'
                   type: integer
+              routing_key:
+                  type: string
               settled_at:
                   type: string
                   format: date-time
@@ -2721,6 +2788,9 @@ components:
               subscribed:
                   description: it also gets the events of programs that do not declare it
                   type: boolean
+              task_runs:
+                  $ref: '#/components/schemas/ops.TaskRuns'
+                  description: only for an Asynq queue with recent attempts
               task_types:
                   type: array
                   items:

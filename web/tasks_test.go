@@ -61,6 +61,17 @@ func TestAllUsersSeeTheTypesAndIDsOfTasks(t *testing.T) {
 	})
 }
 
+func TestAQueueShowsTheRunsOfEachTaskType(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.enqueueTasks()
+		b.work()
+		time.Sleep(10 * time.Second)
+		b.shows(b.get("rita", "receiver?name=bulk"), 200, "Runs by task type", "email:send 2.0 /min 2 0 0")
+		b.shows(b.get("rita", "api/receiver?name=bulk"), 200, `"task_type":"email:send","done_per_minute":2,`)
+		b.lacks(b.get("rita", "receiver?name=crm.notify"), "Runs by task type")
+	})
+}
+
 func TestTheNameOfAQueueIsAReceiver(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.enqueueTasks()

@@ -117,6 +117,9 @@ func (d *database) History(ctx context.Context, filter store.HistoryFilter) ([]s
 	where.AddIf(filter.Delivery != 0, `delivery_id = %s`, filter.Delivery)
 	where.AddIf(filter.Event != 0, `event_id = %s`, filter.Event)
 	where.AddIf(filter.Receivers != nil, `receiver`+inListSQL, jsonArray(filter.Receivers))
+	if filter.Delivery == 0 && filter.Event == 0 { // otherwise a rare receiver would make it read the whole history
+		where.Add(`id > (SELECT max(id) FROM waybill_history) - 1000000`)
+	}
 	return rows.History(ctx, d, d.historySQL()+filterSQL(where, `id DESC`, filter.Limit), where)
 }
 
