@@ -6,6 +6,8 @@
 //	prometheus.MustRegister(m)
 //	bridge.Run(ctx, store, queue, bridge.Options{RelayHooks: m.RelayHooks(), WorkerHooks: m.WorkerHooks()})
 //
+// For an Asynq or RabbitMQ Outbox, pass the Collector as OutboxOptions.Metrics.
+//
 // The counters and histograms are fed by the hooks that you pass to relays and workers. The gauges come from
 // [ops.Status], which a scrape calls at most every 10 seconds. While that call is running or failing, the gauges keep
 // their last values, and a value that is unknown is left out. docs/operate/metrics.md lists all the metrics.

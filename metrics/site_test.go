@@ -68,11 +68,16 @@ func record(t *testing.T, name string, incident func(s *site)) (r recording) {
 		s.answer.Store(new(error))
 		s.store = sqlitetest.Memory(t, s.registry(0))
 		incident(s)
-		r = recording{promTest{Name: name, Interval: scrapeInterval.String()}, (time.Duration(s.scrapes-1) * scrapeInterval).String()}
-		for _, series := range slices.Sorted(maps.Keys(s.series)) {
-			r.Series = append(r.Series, promSeries{series, strings.Join(s.series[series], " ")})
-		}
+		r = s.recording(name)
 	})
+	return r
+}
+
+func (s *site) recording(name string) recording {
+	r := recording{promTest{Name: name, Interval: scrapeInterval.String()}, (time.Duration(s.scrapes-1) * scrapeInterval).String()}
+	for _, series := range slices.Sorted(maps.Keys(s.series)) {
+		r.Series = append(r.Series, promSeries{series, strings.Join(s.series[series], " ")})
+	}
 	return r
 }
 

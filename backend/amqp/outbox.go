@@ -47,6 +47,8 @@ type OutboxOptions struct {
 	// once it has published three messages within this time, so a lone message never waits, and neither does a backlog.
 	// It defaults to 60ms, and can be at most a second. A negative value turns gathering off.
 	GatherFor time.Duration
+	// Metrics measures this process's polls and its attempts to publish. Pass the result of metrics.New.
+	Metrics Metrics
 }
 
 const (
@@ -191,10 +193,15 @@ func (o *Outbox) run(ctx context.Context) error {
 	}
 	s := newSender(o.store, connection.publishers, o.options.Logger)
 	s.gathering.length = cmp.Or(o.options.GatherFor, defaultGathering)
+	var hooks relay.Hooks
+	if m := o.options.Metrics; m != nil {
+		hooks, s.observer = m.RelayHooks(outboxLane), newObserver(m.WorkerHooks(), s.log)
+	}
 	// RabbitMQ's permissions depend on each message's exchange, so there is no queue to check.
 	process := launch.Process{Store: o.store, Logger: o.options.Logger, Relayed: []string{outboxLane}, Inside: s}
 	process.AwaitGrants(ctx)
 	relays, err := process.NewRelays(relay.Config{
+		Hooks:       hooks,
 		BatchSize:   batchSize,
 		MaxLostRuns: math.MaxInt32, // publishing runs no code of the application, so a crash has other reasons
 	})

@@ -18,6 +18,7 @@ import (
 type delivery struct {
 	*waybill.Delivery
 	*publishing
+	takenAt    time.Time
 	err        error // why RabbitMQ does not accept the message
 	suspect    bool  // RabbitMQ closed the channel of its batch
 	background bool  // another goroutine ends it
@@ -43,7 +44,7 @@ func newDelivery(taken waybill.Taken) *delivery {
 	m.passOn(d.Event, "traceparent", "tracestate")
 	m.passOn(d.Event, "baggage")
 	m.leaseEnd = taken.Lease.Deadline()
-	return &delivery{Delivery: d, publishing: m, err: err}
+	return &delivery{Delivery: d, publishing: m, takenAt: time.Now(), err: err}
 }
 
 // isAlwaysReturned reports whether RabbitMQ returns a mandatory m although it delivers it, so that each

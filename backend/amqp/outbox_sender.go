@@ -51,6 +51,7 @@ type sender struct {
 	aside  sync.WaitGroup // the statement of finishAside
 
 	failedTakes record.FailedTakes
+	observer    observer
 }
 
 func newSender(st store.Store, publishers *shared, log *slog.Logger) *sender {
@@ -205,6 +206,7 @@ func (s *sender) takeAndSend(ctx context.Context, claims []waybill.Message) (fai
 func (s *sender) sendTaken(ctx context.Context, taken []waybill.Taken) error {
 	var first, again []*delivery // retries come last, because they are slower
 	for _, t := range taken {
+		s.observer.taken(t)
 		switch {
 		case t.Delivery == nil: // its receiver was paused a moment ago, for example
 			s.release(t.Message)
@@ -245,14 +247,18 @@ func (s *sender) takeFailed(claims []waybill.Message, err error) {
 
 // end records how the publishing of a delivery ended.
 func (s *sender) end(d *delivery) {
+	var write record.Write
 	switch {
 	case d.err != nil:
-		s.writes = append(s.writes, &record.Write{Ack: s.failure(d)})
+		write.Ack = s.failure(d)
 	case d.outcome == confirmed:
-		s.writes = append(s.writes, &record.Write{Ack: store.Ack{Message: d.Claim(), Status: waybill.Succeeded}})
+		write.Ack = store.Ack{Message: d.Claim(), Status: waybill.Succeeded}
 	default:
 		s.release(d.Claim())
+		return
 	}
+	s.writes = append(s.writes, &write)
+	s.observer.ran(d, &write)
 }
 
 // failure returns and logs the outcome of a message that RabbitMQ does not accept.
@@ -296,6 +302,9 @@ func (s *sender) written(write *record.Write) bool {
 			"delivery_id", write.DeliveryID, "error", cmp.Or(write.Err, errors.New("the lease has expired")))
 	default:
 		s.tally.Add(record.Tally(outboxName, write.Ack))
+	}
+	if write.Done {
+		s.observer.written(write)
 	}
 	return write.Done
 }

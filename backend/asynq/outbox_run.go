@@ -98,7 +98,7 @@ func (o *Outbox) startServers(ctx context.Context, group *errgroup.Group, queue 
 			})
 			// No lane is Worked, because the application's server fetches the tasks from Redis.
 			process := launch.Process{Store: o.store, Logger: o.log, Relayed: lanes, Queued: lanes, Queue: queue}
-			relays, err := process.NewRelays(relay.Config{})
+			relays, err := process.NewRelays(relay.Config{Hooks: o.metrics.RelayHooks(lanes...)})
 			if err != nil {
 				return fmt.Errorf("asynq: %w", err)
 			}
