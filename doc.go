@@ -36,7 +36,7 @@
 //	})
 //
 // When a receiver returns nil, its delivery has succeeded. When it returns an error, Waybill retries with a [Backoff].
-// To choose what happens instead, return [RetryAfter], [Defer] or [Permanent].
+// To choose what happens instead, return [Unavailable], [Snooze], [RetryAfter], [Defer] or [Permanent].
 //
 // # Guarantees
 //

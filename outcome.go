@@ -21,7 +21,7 @@ func RetryAfter(wait time.Duration) error {
 // an attempt. Return it when a service asks you to slow down.
 //
 // Defer also pauses the whole receiver, in all processes, for wait or 15 minutes, whichever is shorter. If the delivery
-// has a key or target, only that one is paused. To delay just this delivery, use [RetryAfter].
+// has a key or target, only that one is paused. To delay just this delivery, use [Snooze].
 func Defer(wait time.Duration) error {
 	if wait <= 0 {
 		return fmt.Errorf("defer for %s: the wait must be positive", wait)
@@ -47,6 +47,56 @@ const longestWait = 24 * time.Hour
 // Retry returns what the receiver asked for. Workers find it with errors.As.
 func (e *retryError) Retry() (wait time.Duration, deferred bool) {
 	return min(e.wait, longestWait), e.deferred
+}
+
+// Snooze returns an error that tells Waybill to run this delivery again after wait (at most a year), without using up an
+// attempt. Return it when nothing is wrong but it is too early, for example because a report isn't ready yet. If wait
+// isn't positive, the delivery is due again right away.
+//
+// Unlike [Defer], it doesn't pause anything, although the later deliveries of an ordered key wait for this one.
+// [Options.GiveUpAfter] and [Options.ExpiresAfter] apply. As with any error, the transaction of an [OnTx] receiver is
+// rolled back.
+func Snooze(wait time.Duration) error {
+	return &snoozeError{min(max(wait, time.Millisecond), 365*24*time.Hour)}
+}
+
+type snoozeError struct{ wait time.Duration }
+
+func (e *snoozeError) Error() string                              { return fmt.Sprintf("snoozed for %s", e.wait) }
+func (e *snoozeError) Retry() (wait time.Duration, deferred bool) { return e.wait, true }
+
+// IsSnooze reports whether err is or wraps an error of [Snooze].
+func IsSnooze(err error) bool {
+	_, is := errors.AsType[*snoozeError](err)
+	return is
+}
+
+// Unavailable marks an error as an outage of the receiver's destination, or of a part of it. The delivery waits without
+// using up an attempt, so it runs again even if MaxAttempts is 1. Each worker tries a few of the waiting deliveries every
+// 3 seconds, and a success wakes the rest. Nothing is paused, so new deliveries still get their first run. Order and
+// limits apply to all of these runs.
+//
+// After [Options.GiveUpAfter], further runs count as failed attempts, with the usual backoff. If the error also wraps
+// [Cancel], [Permanent], [RetryAfter], [Defer] or [Snooze], that one decides. Unavailable(nil) returns nil.
+//
+// The tables of release 0.9.0 can't record an outage. Until you migrate them, each delivery tries again on its own, at
+// intervals that grow to a minute.
+func Unavailable(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &unavailableError{err}
+}
+
+type unavailableError struct{ err error }
+
+func (e *unavailableError) Error() string { return e.err.Error() }
+func (e *unavailableError) Unwrap() error { return e.err }
+
+// IsUnavailable reports whether err is or wraps an error of [Unavailable].
+func IsUnavailable(err error) bool {
+	_, is := errors.AsType[*unavailableError](err)
+	return is
 }
 
 // Permanent marks an error as not worth retrying. If your receiver returns it, the delivery fails right away. If the

@@ -29,6 +29,7 @@
 //	      headers:
 //	        Authorization: Bearer ${MAIL_TOKEN}
 //	      sign: ['${SECRET}', '${OLD_SECRET}']   # by Standard Webhooks; see docs/webhooks.md
+//	      wait_while_down: true       # no response, 502, 503 and 504 use up no attempts
 //
 //	  - key: ledger.post
 //	    event: [order.placed, order.cancelled]

@@ -36,6 +36,8 @@ func (r *runner) http(s *section) func(context.Context, *waybill.Delivery) error
 		Headers: r.variables(s, "headers"),
 		Timeout: r.timeout,
 		Sign:    r.signingSecrets(s),
+
+		WaitWhileDown: s.boolean("wait_while_down"),
 	}
 	config.Secrets = r.secrets
 	s.finish()

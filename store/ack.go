@@ -23,9 +23,19 @@ type Ack struct {
 	Error    string         // cleaned with CleanText
 	Withheld time.Duration  // Succeeded: how long the worker has delayed the ack; the run has ended that much earlier
 
+	DeferredAs Deferral // Pending and Deferred: what the receiver has returned
+
 	FailureEvent      string // Failed: the name of the failure event that is fired in the same transaction
 	FailureUnreceived bool   // Failed: its failure event couldn't be fired, or doesn't have a receiver
 }
+
+// Deferral says why a run was deferred. It is empty for waybill.Defer, and in the tables of release 0.9.0.
+type Deferral string
+
+const (
+	Snoozed     Deferral = "snoozed"     // by waybill.Snooze
+	Unavailable Deferral = "unavailable" // by waybill.Unavailable
+)
 
 // Outcome returns what the history calls it.
 func (a Ack) Outcome() string {

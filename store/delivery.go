@@ -63,4 +63,6 @@ type Attempt struct {
 	Answer     string    `json:"answer,omitempty" dashboard:"hide"`
 	Error      string    `json:"error,omitempty" dashboard:"hide"`
 	Expired    bool      `json:"expired,omitempty"` // it ended without a run, because of Options.ExpiresAfter
+
+	DeferredAs Deferral `json:"deferred_as,omitempty" dashboard:"show"` // snoozed or unavailable; empty for other deferrals
 }

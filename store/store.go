@@ -123,7 +123,8 @@ type Store interface {
 	// Matching returns how many deliveries a filter selects. It ignores the filter's limit.
 	Matching(ctx context.Context, filter Filter) (int, error)
 	// Errors groups the failed attempts since a time by receiver and error, most frequent
-	// first. A deferral is not a failure. It looks at the newest 100,000 attempts at most.
+	// first. The only deferrals among them are those of waybill.Unavailable.
+	// It looks at the newest 100,000 attempts at most.
 	Errors(ctx context.Context, since time.Time) ([]ErrorCount, error)
 	// Events returns events in the order of their ids.
 	Events(ctx context.Context, filter EventFilter) ([]*waybill.Event, error)

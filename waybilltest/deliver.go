@@ -31,6 +31,9 @@ type Delivered struct{ Succeeded, Failed, Retried int }
 // with a Flow take turns, and their order and limits apply. A rate-limited receiver runs one burst, and you have to
 // call Advance to get more.
 //
+// A delivery that returns waybill.Snooze or waybill.Unavailable counts as Retried. After Unavailable, it is due again
+// once you Advance by 5 seconds.
+//
 // A batch ends as soon as its last member has finished, and its completion event goes ahead of other deliveries. That can
 // happen in production too, so the receivers of that event must not rely on work that isn't part of the batch.
 func Deliver(t testing.TB, st store.Store) Delivered {

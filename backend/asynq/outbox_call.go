@@ -28,7 +28,7 @@ type call struct {
 
 	ran          bool
 	plainSuccess bool  // of a task without TaskID, Unique and Retention
-	stopped      bool  // by the end of Run, or by the cancel of its row
+	stopped      bool  // by the end of Run, by the cancel of its row, or to wait in the database
 	err          error // for Asynq
 }
 
@@ -60,11 +60,22 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 		return err // the row is released or cancelled, and Asynq has nothing to report
 	case errors.Is(cause, errGivenUp) && c.requeued():
 		return &retryError{error: errRequeued, free: true}
+	case waitsInDatabase(err):
+		c.stopped = true
+		return err
 	default:
 		c.err = err
 		c.plainSuccess = err == nil && !r.hasKeys() && r.Retention == 0
 		return c.outcome(d, err)
 	}
+}
+
+// waitsInDatabase reports whether a relay will send the task again. Asynq must not see such an error, because it would
+// retry the task after its own delay, or archive it on the last attempt.
+func waitsInDatabase(err error) bool {
+	var retry interface{ Retry() (time.Duration, bool) }
+	ends := waybill.IsPermanent(err) || errors.Is(err, asynq.SkipRetry) || errors.Is(err, asynq.RevokeTask)
+	return !ends && (waybill.IsSnooze(err) || (waybill.IsUnavailable(err) && !errors.As(err, &retry)))
 }
 
 // run calls the handler. As in Asynq, a timeout, a cancellation or a stop ends the run at once,

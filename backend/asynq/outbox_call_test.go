@@ -185,3 +185,29 @@ func TestNoTaskStartsAfterItsLease(t *testing.T) {
 		}
 	})
 }
+
+func TestHandlerWaitsWithoutAnAttempt(t *testing.T) {
+	t.Parallel()
+	for name, err := range map[string]error{"Snooze": waybill.Snooze(15 * time.Second), "Unavailable": waybill.Unavailable(errors.New("down"))} {
+		bubble.Run(t, name, func(t *testing.T) {
+			b := setupOutbox(t)
+			b.config.ErrorHandler = hibiken.ErrorHandlerFunc(func(_ context.Context, _ *hibiken.Task, err error) { t.Errorf("Asynq got %v", err) })
+			back := time.Now().Add(10 * time.Second)
+			b.mux.HandleFunc("a", func(context.Context, *hibiken.Task) error {
+				if time.Now().Before(back) {
+					return err
+				}
+				return nil
+			})
+			b.start()
+			for i := range 20 {
+				b.enqueue(hibiken.NewTask("a", nil), hibiken.MaxRetry(i%2), hibiken.Retention(time.Duration(i%3)*time.Hour))
+			}
+			for _, d := range b.await(20) {
+				if d.Status != waybill.Succeeded || d.Attempts != 1 || d.SettledAt.Sub(back) > 10*time.Second {
+					t.Errorf("got %+v", d)
+				}
+			}
+		})
+	}
+}

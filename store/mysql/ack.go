@@ -68,7 +68,7 @@ func (s *step) proveRun() error {
 // recordOutcomes returns an empty result for each ack that has no row in held.
 func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.AckResult, error) {
 	results := make([]store.AckResult, len(acks))
-	var attempts, failures, expiries [][]any
+	var attempts, failures, expiries, deferrals [][]any
 	var settled []int64
 	var ended []turns.Ended
 	for i, ack := range acks {
@@ -96,6 +96,8 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.Ack
 			failures = append(failures, append(attempt, sqldb.OrNull(ack.FailureEvent), ack.FailureUnreceived))
 		case ack.IsExpiry() && s.db.Knows(sqldb.Format9):
 			expiries = append(expiries, append(attempt, true))
+		case ack.DeferredAs != "" && s.db.Knows(sqldb.Format9):
+			deferrals = append(deferrals, append(attempt, name(ack.DeferredAs)))
 		default:
 			attempts = append(attempts, attempt)
 		}
@@ -108,18 +110,27 @@ func (s *step) recordOutcomes(held map[int64]row, acks []store.Ack) ([]store.Ack
 	s.insertAll(recordSQL, attempts)
 	s.insertAll(recordFailuresSQL, failures)
 	s.insertAll(recordExpiriesSQL, expiries)
+	s.insertAll(recordDeferralsSQL, deferrals)
 	s.delete(deliveries, settled...)
 	return results, s.requestTurns(ended)
 }
 
 // retryLater leaves the claim on the row, because the next one has to be later.
 func (s *step) retryLater(r row, ack store.Ack) {
-	const assignments = `status = 'pending', available_at = @now + @wait, lease_expires_at = NULL, last_error = @error,
+	assignments := `status = 'pending', available_at = @now + @wait, lease_expires_at = NULL, last_error = @error,
        attempts = @attempts, starts = @starts, deferred_at = IF(@deferred, COALESCE(deferred_at, @now), NULL)`
-	s.update(deliveries, assignments, named.Args{
+	args := named.Args{
 		"now": r.now, "wait": ack.Wait, "error": r.lastError, "attempts": r.attempts, "starts": r.starts,
 		"deferred": ack.Deferred,
-	}, r.DeliveryID)
+	}
+	if s.db.Knows(sqldb.Format9) {
+		assignments += `, deferred_as = @deferred_as, snoozed_until = IF(@snoozed, @now + @wait, LEAST(snoozed_until, @now))`
+		if ack.Counts {
+			ack.DeferredAs = ""
+		}
+		args["deferred_as"], args["snoozed"] = sqldb.OrNull(string(ack.DeferredAs)), ack.DeferredAs == store.Snoozed
+	}
+	s.update(deliveries, assignments, args, r.DeliveryID)
 }
 
 // findClaimsSQL returns the claims of rows that are held, and those in the history.

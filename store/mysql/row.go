@@ -97,11 +97,12 @@ const nextClaimSQL = `claimed_at = GREATEST(@now, COALESCE(claimed_at + 1, @now)
 func nextClaim(now, last time.Time) time.Time { return clock.Latest(now, last.Add(time.Microsecond)) }
 
 const (
-	recordSQL         = intoHistory + ` VALUES @rows`
-	recordFailuresSQL = `INSERT INTO waybill_history (` + attemptColumns + `, failure_event, failure_unreceived) VALUES @rows`
-	recordExpiriesSQL = `INSERT INTO waybill_history (` + attemptColumns + `, has_expired) VALUES @rows`
-	intoHistory       = `INSERT INTO waybill_history (` + attemptColumns + `)`
-	attemptColumns    = `delivery_id, event_id, receiver, target, outcome, attempts, starts, max_attempts, due_at,
+	recordSQL          = intoHistory + ` VALUES @rows`
+	recordFailuresSQL  = `INSERT INTO waybill_history (` + attemptColumns + `, failure_event, failure_unreceived) VALUES @rows`
+	recordExpiriesSQL  = `INSERT INTO waybill_history (` + attemptColumns + `, has_expired) VALUES @rows`
+	recordDeferralsSQL = `INSERT INTO waybill_history (` + attemptColumns + `, deferred_as) VALUES @rows`
+	intoHistory        = `INSERT INTO waybill_history (` + attemptColumns + `)`
+	attemptColumns     = `delivery_id, event_id, receiver, target, outcome, attempts, starts, max_attempts, due_at,
        claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error, unique_key_1, unique_key_2, session_id`
 )
 

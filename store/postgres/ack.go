@@ -71,17 +71,18 @@ func orSucceededSQL(condition string) string {
 
 // retryLaterSQL is settleSQL for rows that become pending again: it updates them instead of deleting them. A run that
 // does not count is neither an attempt nor a start. The SET has a subquery only to give the ack's place the name n.
-func retryLaterSQL(lock rowLock, condition string) string {
+func retryLaterSQL(lock rowLock, condition string, more deferralColumns) string {
 	return `
 WITH retried AS (
     UPDATE waybill.delivery AS d
        SET status = 'pending', lease_expires_at = NULL,
-           (last_error, available_at, attempts, starts, deferred_at) = (
+           (last_error, available_at, attempts, starts, deferred_at` + more.ofDelivery + `) = (
            SELECT (@errors::text[])[n],
                   clock_timestamp() + (@waits::interval[])[n],
                   attempts + CASE WHEN taken_at IS NOT NULL AND (@counts::boolean[])[n] THEN 1 ELSE 0 END,
                   starts - CASE WHEN taken_at IS NOT NULL AND NOT (@counts::boolean[])[n] THEN 1 ELSE 0 END,
                   CASE WHEN (@outcomes::text[])[n] = 'deferred' THEN COALESCE(deferred_at, clock_timestamp()) END
+                  ` + more.deliveryValues + `
              FROM array_position(@ids::bigint[], d.id) AS n)
      WHERE id = ANY(ARRAY(
            SELECT id FROM waybill.delivery
@@ -93,12 +94,25 @@ WITH retried AS (
 )
 INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome,
        attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
-       ended_at, answer, error)
+       ended_at, answer, error` + more.ofHistory + `)
 SELECT id, event_id, receiver, target, target_digest, (@outcomes::text[])[n],
        attempts, starts, max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at,
-       clock_timestamp(), (@answers::text[])[n], last_error
+       clock_timestamp(), (@answers::text[])[n], last_error` + more.historyValues + `
   FROM retried
 RETURNING delivery_id, receiver, target`
+}
+
+// deferralColumns are the parts of retryLaterSQL that older tables lack.
+type deferralColumns struct{ ofDelivery, deliveryValues, ofHistory, historyValues string }
+
+var deferralsOfFormat9 = deferralColumns{
+	ofDelivery: `, deferred_as, snoozed_until`,
+	deliveryValues: `, CASE WHEN NOT (@counts::boolean[])[n] THEN NULLIF((@deferred_as::text[])[n], '') END,
+                  CASE WHEN (@deferred_as::text[])[n] = 'snoozed' AND NOT (@counts::boolean[])[n]
+                       THEN clock_timestamp() + (@waits::interval[])[n]
+                       WHEN snoozed_until > clock_timestamp() THEN clock_timestamp() ELSE snoozed_until END`,
+	ofHistory:     `, deferred_as`,
+	historyValues: `, NULLIF((@deferred_as::text[])[n], '')`,
 }
 
 // rowLock is how an ack locks its row, and the column by which settleSQL then finds the row again.
@@ -209,7 +223,12 @@ func (o *operations) recordOutcomes(ctx context.Context, acks []store.Ack) ([]tu
 	if len(retries) > 0 {
 		args := ackArgs(retries)
 		args["waits"] = column(retries, func(a store.Ack) time.Duration { return a.Wait })
-		statements = append(statements, query(&retried, turns.ScanEnded, retryLaterSQL(lock, uninterrupted), args))
+		var more deferralColumns
+		if o.Knows(sqldb.Format9) {
+			more = deferralsOfFormat9
+			args["deferred_as"] = column(retries, func(a store.Ack) string { return string(a.DeferredAs) })
+		}
+		statements = append(statements, query(&retried, turns.ScanEnded, retryLaterSQL(lock, uninterrupted, more), args))
 	}
 	if err := o.planned().send(ctx, statements...); err != nil {
 		return nil, err

@@ -72,17 +72,19 @@ SELECT receiver, 'failed', rows, 0, 0,
           FROM waybill.history WHERE outcome = 'failed' AND retried_at IS NULL GROUP BY receiver) AS failed`
 
 func (o *operations) Errors(ctx context.Context, since time.Time) ([]store.ErrorCount, error) {
-	return rows.Errors(ctx, o.searching(), errorsSQL, since)
+	return rows.Errors(ctx, o.searching(), errorsSQL(o), since)
 }
 
 // errorsSQL returns at most 1,000 errors, because each can differ from all others.
-const errorsSQL = `
+func errorsSQL(db sqldb.Tables) string {
+	return `
 SELECT receiver, error, count(*), count(*) FILTER (WHERE outcome = 'failed'), min(ended_at), max(ended_at),
        (array_agg(delivery_id ORDER BY id DESC))[1]
   FROM waybill.history
  WHERE id > (SELECT max(id) FROM waybill.history) - 100000
-   AND outcome IN ('retry', 'failed') AND ended_at >= @since::timestamptz
+   AND ` + sqldb.HasFailed(db) + ` AND ended_at >= @since::timestamptz
  GROUP BY receiver, error ORDER BY count(*) DESC, receiver, error LIMIT 1000`
+}
 
 func (o *operations) Routes(ctx context.Context, since time.Time, limit int) ([]store.Route, error) {
 	type routed struct {

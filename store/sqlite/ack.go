@@ -19,11 +19,11 @@ import (
 const recordSQL = `
 INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts,
        max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at, ended_at, error, answer,
-       unique_key_1, unique_key_2, failure_event, failure_unreceived, has_expired)
+       unique_key_1, unique_key_2, failure_event, failure_unreceived, has_expired, deferred_as)
 SELECT id, event_id, receiver, target, target_digest, @outcome,
        attempts + (taken_at IS NOT NULL AND @counts), starts - (taken_at IS NOT NULL AND NOT @counts),
        max_attempts, due_at, claimed_by, claimed_at, enqueued_at, taken_at, @now - @withheld, @error, @answer,
-       unique_key_1, unique_key_2, NULLIF(@failure_event, ''), @unreceived, @expired
+       unique_key_1, unique_key_2, NULLIF(@failure_event, ''), @unreceived, @expired, NULLIF(@deferred_as, '')
   FROM waybill_delivery
  WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
    AND (@outcome = 'succeeded' OR @interrupted = (cancelled_at IS NOT NULL))`
@@ -39,7 +39,9 @@ UPDATE waybill_delivery
    SET status = 'pending', available_at = @now + @wait, lease_expires_at = NULL, last_error = @error,
        attempts = attempts + (taken_at IS NOT NULL AND @counts),
        starts = starts - (taken_at IS NOT NULL AND NOT @counts),
-       deferred_at = CASE WHEN @outcome = 'deferred' THEN COALESCE(deferred_at, @now) END
+       deferred_at = CASE WHEN @outcome = 'deferred' THEN COALESCE(deferred_at, @now) END,
+       deferred_as = CASE WHEN NOT @counts THEN NULLIF(@deferred_as, '') END,
+       snoozed_until = CASE WHEN @deferred_as = 'snoozed' AND NOT @counts THEN @now + @wait ELSE min(snoozed_until, @now) END
  WHERE id = @id AND status = 'claimed' AND claimed_by = @claimed_by AND claimed_at = @claimed_at
 RETURNING id, receiver, target`
 
@@ -81,6 +83,7 @@ func (s *step) recordOutcome(ack store.Ack, interrupted bool) (row turns.Ended, 
 	claim := claimOf(ack.Message)
 	outcome := named.Args{
 		"now": s.now, "outcome": ack.Outcome(), "counts": ack.IsAttempt(), "error": store.CleanText(ack.Error),
+		"deferred_as": string(ack.DeferredAs),
 	}
 	others := named.Args{
 		"answer": store.CleanText(ack.Answer), "interrupted": interrupted, "withheld": ack.Withheld.Microseconds(),

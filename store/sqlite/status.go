@@ -75,7 +75,7 @@ SELECT failed.receiver, failed.error, failed.attempts, failures, first.ended_at,
                min(id) AS first, max(id) AS last
           FROM waybill_history
          WHERE id > (SELECT max(id) FROM waybill_history) - 100000
-           AND outcome IN ('retry', 'failed') AND ended_at >= @since
+           AND (outcome IN ('retry', 'failed') OR deferred_as = 'unavailable') AND ended_at >= @since
          GROUP BY receiver, error) AS failed
   JOIN waybill_history AS first ON first.id = failed.first
   JOIN waybill_history AS last ON last.id = failed.last

@@ -19,6 +19,8 @@
 //	429 or 503 with Retry-After  it waits, as with waybill.Defer
 //	anything else, or no answer  another attempt follows after the backoff
 //
+// To ride out an outage without the backoff, set Config.WaitWhileDown.
+//
 // Redirects aren't followed, because that could send your headers to another host, or turn the POST into a GET.
 //
 // If a reused connection is closed without a response, the request is sent once more on a new connection, as part of
@@ -80,6 +82,10 @@ type Config struct {
 	// Sign has the secrets that sign each request by Standard Webhooks: one, or two during a rotation.
 	// A secret is "whsec_" and then 24 to 64 random bytes in base64. Empty ones are ignored, unless all are empty.
 	Sign []string
+	// WaitWhileDown treats a request without a response, and the statuses 502, 503 and 504, as [waybill.Unavailable].
+	// Deliveries then keep their attempts, and continue within seconds of the destination's return. A request that
+	// has timed out is sent again even if MaxAttempts is 1. A 503 with Retry-After still waits for that time.
+	WaitWhileDown bool
 }
 
 // New returns the Run function of a receiver:
@@ -107,6 +113,8 @@ func New(config Config) (run func(ctx context.Context, d *waybill.Delivery) erro
 			return waybill.Permanent(err)
 		case limited && answer.Wait > 0:
 			return fmt.Errorf("%w: %w", err, waybill.Defer(answer.Wait))
+		case config.WaitWhileDown && answer.IsDown():
+			return waybill.Unavailable(err)
 		}
 		return err
 	}, nil

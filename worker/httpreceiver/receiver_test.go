@@ -376,3 +376,22 @@ func TestSecretHostIsHidden(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitWhileDown(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		for status, isDown := range map[int]bool{0: true, 502: true, 503: true, 504: true, 200: false, 410: false, 429: false, 500: false} {
+			at := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+				if status == 0 {
+					panic(http.ErrAbortHandler)
+				}
+				w.WriteHeader(status)
+			})
+			for _, waits := range []bool{true, false} {
+				if err := run(t, httpreceiver.Config{URL: at, WaitWhileDown: waits}, delivery()); waybill.IsUnavailable(err) != (waits && isDown) {
+					t.Errorf("status %d with the option %t: got %#v", status, waits, err)
+				}
+			}
+		}
+	})
+}

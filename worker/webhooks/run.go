@@ -46,7 +46,7 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 	}
 	if err != nil {
 		err = fmt.Errorf("look up the endpoint: %w", err)
-		if !waybill.IsCancel(err) && (isLastAttempt(d) || waybill.IsPermanent(err)) {
+		if !waybill.IsCancel(err) && ((isLastAttempt(d) && !r.keepsAttempt(d, err)) || waybill.IsPermanent(err)) {
 			return r.giveUp(ctx, d, err)
 		}
 		return err
@@ -76,6 +76,12 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 		return fmt.Errorf("%s%w: %w", stored.EndpointError, err, waybill.Defer(wait))
 	}
 	return fmt.Errorf("%s%w", stored.EndpointError, err)
+}
+
+// keepsAttempt reports whether the lookup has asked to wait, and GiveUpAfter can't pass before this run ends.
+func (r *receiver) keepsAttempt(d *waybill.Delivery, err error) bool {
+	isInTime := d.DeferredAt.IsZero() || d.ClaimedAt.Add(d.Lease).Sub(d.DeferredAt) < r.options.GiveUpAfter
+	return isInTime && (waybill.IsSnooze(err) || waybill.IsUnavailable(err))
 }
 
 // longestGap is the most that the time between two failures adds to an outage. A longer gap is the sender's own

@@ -100,6 +100,9 @@ func (e *Executor) writeOf(r result) *record.Write {
 		return &record.Write{Ack: r.expiry()}
 	}
 	endedAt := r.delivery.ClaimedAt.Add(r.took) // by the database's clock
+	if f := r.failure; f != nil && f.DeferredAs == store.Unavailable {
+		f.Wait = e.outages.Wait(r.delivery, r.took)
+	}
 	write := &record.Write{Ack: outcome(r.receiver, r.delivery, r.failure, endedAt, rand.Float64()), Receiver: r.receiver}
 	write.Postpone = e.postponement(r)
 	if !r.expires.IsZero() { // a longer wait would only delay the cancel, and hold up an ordered key
@@ -128,8 +131,7 @@ func (e *Executor) record(r result, write *record.Write) {
 
 // postponement returns for how long a run defers its key.
 func (e *Executor) postponement(r result) time.Duration {
-	f := r.failure
-	if f == nil || !f.Deferred || f.Permanent || f.Cancelled || f.excused || e.config.hasTasks(r.receiver.Lane) {
+	if !r.failure.slowsDown() || e.config.hasTasks(r.receiver.Lane) {
 		return 0
 	}
 	return min(r.failure.Wait, longestPause)
@@ -201,6 +203,7 @@ func (e *Executor) acked(r result, ack store.Ack) {
 		e.hook("Acked", func() { e.config.Hooks.Acked(d, ack) })
 	}
 	e.tally.Add(record.Tally(d.Receiver, ack))
+	e.outages.Recorded(d, ack)
 	if ack.Status == waybill.Succeeded {
 		if e.log.Enabled(e.runs, slog.LevelDebug) {
 			e.logOf(d).Debug("delivery succeeded")
@@ -227,6 +230,10 @@ func (e *Executor) acked(r result, ack store.Ack) {
 	switch {
 	case ack.Counts:
 		log.Warn("delivery deferred for too long, so the attempt counts")
+	case ack.DeferredAs == store.Snoozed:
+		log.Debug("delivery snoozed")
+	case ack.DeferredAs == store.Unavailable: // e.outages warns once a minute
+		log.Debug("delivery waits for its destination")
 	case ack.Deferred:
 		log.Warn("delivery deferred")
 	default:
@@ -247,7 +254,7 @@ func (e *Executor) lost(r result) {
 // pauseReceiver pauses the receiver of a deferral, so that its other deliveries do not
 // meet the same limit. With targets, store.Ack.Postpone concerns only one key.
 func (e *Executor) pauseReceiver(r result, ack store.Ack) {
-	if !ack.Deferred || r.expired || r.failure.excused || r.delivery.Target != "" || r.receiver.Targets != nil {
+	if !ack.Deferred || r.expired || !r.failure.slowsDown() || r.delivery.Target != "" || r.receiver.Targets != nil {
 		return
 	}
 	reason := fmt.Sprintf("delivery %d: %s", r.delivery.ID, ack.Error)

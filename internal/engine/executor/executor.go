@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/outage"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -58,6 +59,7 @@ type Executor struct {
 	takes, takesAlone *takeBatcher
 	records           *batcher[*record.Write, struct{}]
 	events            record.Sender
+	outages           *outage.Watcher
 	failures          *slog.Logger // logs a warning once in a while
 	pauses            *batcher[store.PauseRequest, struct{}]
 
@@ -100,6 +102,7 @@ func New(config Config) *Executor {
 	e.records = newBatcher(e.writeBatch, e.databaseWorks)
 	e.records.pace = e.ackPace()
 	e.cancels = newCancels(e.driver, e.log)
+	e.outages = outage.NewWatcher(e.store, e.log)
 	e.pauses = newBatcher(e.pauseBatch, e.databaseWorks)
 	return e
 }
@@ -130,6 +133,7 @@ func (e *Executor) Run(ctx context.Context, consume func(context.Context) error)
 	}
 	defer close(e.ended)
 	defer e.shareConnections()()
+	defer e.outages.Start(ctx, e.config.Lanes)()
 	close(e.started)
 	defer heartbeat.Start(e.store, e.log, e.describe, &e.tally)()
 	defer e.cancels.start(e.runs)()

@@ -130,7 +130,11 @@ func (e *Executor) run(ctx context.Context, taken waybill.Taken, r result, run H
 			r.failure.excuse() // the lease was not extended
 		}
 		e.excuseTimeout(&r, began)
-		endSpan(r.failure)
+		if r.failure.DeferredAs == store.Snoozed {
+			endSpan(nil)
+		} else {
+			endSpan(r.failure)
+		}
 	}
 	if e.config.Hooks.Ran != nil {
 		e.hook("Ran", func() { e.config.Hooks.Ran(d, r.took, err) })

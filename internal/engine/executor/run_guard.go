@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
+	"github.com/waybill-go/waybill/store"
 )
 
 var errGoexit = errors.New("ended its goroutine with runtime.Goexit: return an error instead")
@@ -106,13 +107,25 @@ func failureOf(ctx context.Context, err error) *failure {
 		f.Wait = max(0, wait)
 		f.Deferred = deferred && wait > 0
 	}
+	switch {
+	case f.Permanent, f.Cancelled:
+	case f.Deferred && waybill.IsSnooze(err):
+		f.DeferredAs = store.Snoozed
+	case !f.Asked && waybill.IsUnavailable(err): // the ack sets the wait
+		f.Deferred, f.DeferredAs = true, store.Unavailable
+	}
 	return f
+}
+
+// slowsDown reports whether the receiver has returned waybill.Defer, which also concerns other deliveries.
+func (f *failure) slowsDown() bool {
+	return f != nil && f.Deferred && f.DeferredAs == "" && !f.Permanent && !f.Cancelled && !f.excused
 }
 
 // excuse defers the delivery, so that an outage uses up no attempts. If every run of a delivery
 // ends like this, the runs count after the receiver's GiveUpAfter.
 func (f *failure) excuse() {
 	f.excused = true
-	f.Deferred = true
+	f.Deferred, f.DeferredAs = true, ""
 	f.Wait = unableDelay
 }

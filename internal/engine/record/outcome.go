@@ -16,6 +16,8 @@ type Failure struct {
 	Asked     bool          // Wait replaces the backoff
 	Deferred  bool          // as Asked, and the run uses up no attempt
 	Wait      time.Duration // until the next run
+
+	DeferredAs store.Deferral // only with Deferred
 }
 
 // Outcome returns what the row records after a failure: another attempt with its wait, or the end.
@@ -30,8 +32,10 @@ func (f Failure) Outcome(receiver *waybill.Receiver, d *waybill.Delivery, endedA
 		ack.Status = waybill.Failed
 		return ack
 	case f.Deferred:
-		ack.Deferred = true
-		ack.Wait = f.Wait + time.Duration(random*float64(f.Wait)/5) // so that deliveries do not return together
+		ack.Deferred, ack.DeferredAs, ack.Wait = true, f.DeferredAs, f.Wait
+		if f.DeferredAs != store.Snoozed {
+			ack.Wait += time.Duration(random * float64(f.Wait) / 5) // so that deliveries do not return together
+		}
 		ack.Counts = !d.DeferredAt.IsZero() && endedAt.Sub(d.DeferredAt) >= receiver.GiveUpAfter
 	case f.Asked:
 		ack.Wait = f.Wait
@@ -40,7 +44,7 @@ func (f Failure) Outcome(receiver *waybill.Receiver, d *waybill.Delivery, endedA
 	}
 	if usesAttempt(ack) && d.Attempt >= d.MaxAttempts {
 		ack.Status = waybill.Failed
-		ack.Wait = 0
+		ack.Wait, ack.DeferredAs = 0, ""
 	}
 	return ack
 }

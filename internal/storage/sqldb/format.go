@@ -29,3 +29,11 @@ func BlocksKey(db Tables) string { return `NOT ` + HasExpired(db) }
 func CancelledSums(db Tables) string {
 	return IfFormat9(db, `sum(expired_deliveries), sum(cancelled), sum(withdrawn)`, `0, 0, 0`)
 }
+
+// DeferredAs returns the store.Deferral of a row of the history.
+func DeferredAs(db Tables) string { return IfFormat9(db, `COALESCE(deferred_as, '')`, `''`) }
+
+// HasFailed returns the condition for a row of the history that operators see as an error.
+func HasFailed(db Tables) string {
+	return `(outcome IN ('retry', 'failed')` + IfFormat9(db, ` OR deferred_as = 'unavailable'`, ``) + `)`
+}

@@ -37,6 +37,15 @@ type Answer struct {
 	Wait   time.Duration // what the Retry-After of a failure asks for
 }
 
+// IsDown reports whether the destination couldn't be reached, either directly or by its gateway.
+func (a Answer) IsDown() bool {
+	switch a.Status {
+	case 0, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	}
+	return false
+}
+
 // Send sends one request, and sets d.Answer. It returns an error unless the status is 2xx.
 func (s *Sender) Send(ctx context.Context, d *waybill.Delivery) (Answer, error) {
 	ctx, stop := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("no answer within %s", s.timeout))

@@ -12,5 +12,11 @@ ALTER TABLE waybill_tally ADD COLUMN cancelled BIGINT NOT NULL DEFAULT 0, ALGORI
 ALTER TABLE waybill_tally ADD COLUMN withdrawn BIGINT NOT NULL DEFAULT 0, ALGORITHM = INSTANT;
 -- Only without a receiver: the newest row of the history at the sample of this minute.
 ALTER TABLE waybill_tally ADD COLUMN history_id BIGINT, ALGORITHM = INSTANT;
+-- Why the run was deferred: snoozed or unavailable. It is null for other deferrals.
+ALTER TABLE waybill_history ADD COLUMN deferred_as VARBINARY(16), ALGORITHM = INSTANT;
+-- The same for the last run, unless it counted as an attempt. Release 0.9.0 only clears deferred_at, so check both.
+ALTER TABLE waybill_delivery ADD COLUMN deferred_as VARBINARY(16), ALGORITHM = INSTANT;
+-- The end of the last snooze, from which the status counts the delivery's age.
+ALTER TABLE waybill_delivery ADD COLUMN snoozed_until BIGINT, ALGORITHM = INSTANT;
 
 INSERT IGNORE INTO waybill_version VALUES (4);

@@ -34,6 +34,12 @@ BEGIN
     ALTER TABLE waybill.tally ADD COLUMN IF NOT EXISTS withdrawn bigint NOT NULL DEFAULT 0; /**/
     -- Only without a receiver: the newest row of the history at the sample of this minute.
     ALTER TABLE waybill.tally ADD COLUMN IF NOT EXISTS history_id bigint; /**/
+    -- Why the run was deferred: snoozed or unavailable. It is null for other deferrals.
+    ALTER TABLE waybill.history ADD COLUMN IF NOT EXISTS deferred_as text; /**/
+    -- The same for the last run, unless it counted as an attempt. Release 0.9.0 only clears deferred_at, so check both.
+    ALTER TABLE waybill.delivery ADD COLUMN IF NOT EXISTS deferred_as text; /**/
+    -- The end of the last snooze, from which the status counts the delivery's age.
+    ALTER TABLE waybill.delivery ADD COLUMN IF NOT EXISTS snoozed_until timestamptz; /**/
 
     INSERT INTO waybill.version SELECT '9' EXCEPT SELECT version FROM waybill.version; /**/
     PERFORM set_config('lock_timeout', callers, true); /**/

@@ -11,5 +11,11 @@ ALTER TABLE waybill_tally ADD COLUMN cancelled INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE waybill_tally ADD COLUMN withdrawn INTEGER NOT NULL DEFAULT 0;
 -- Only without a receiver: the newest row of the history at the sample of this minute.
 ALTER TABLE waybill_tally ADD COLUMN history_id INTEGER;
+-- Why the run was deferred: snoozed or unavailable. It is null for other deferrals.
+ALTER TABLE waybill_history ADD COLUMN deferred_as TEXT;
+-- The same for the last run, unless it counted as an attempt. Release 0.9.0 only clears deferred_at, so check both.
+ALTER TABLE waybill_delivery ADD COLUMN deferred_as TEXT;
+-- The end of the last snooze, from which the status counts the delivery's age.
+ALTER TABLE waybill_delivery ADD COLUMN snoozed_until INTEGER;
 
 INSERT INTO waybill_schema SELECT 10 EXCEPT SELECT version FROM waybill_schema;

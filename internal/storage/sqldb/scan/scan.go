@@ -129,7 +129,8 @@ func Delivery(r Row, d *store.Delivery) error {
 
 func Attempt(r Row, a *store.Attempt) error {
 	err := r.Scan(&a.DeliveryID, &a.EventID, &a.Receiver, &a.Target, &a.Outcome, &a.Attempts, shown{&a.DueAt},
-		shown{&a.EnqueuedAt}, shown{&a.TakenAt}, shown{&a.EndedAt}, &a.Worker, &a.Answer, &a.Error, &a.Expired)
+		shown{&a.EnqueuedAt}, shown{&a.TakenAt}, shown{&a.EndedAt}, &a.Worker, &a.Answer, &a.Error, &a.Expired,
+		(*string)(&a.DeferredAs))
 	if a.Expired { // a worker may have taken the row, but it didn't run
 		a.TakenAt = time.Time{}
 	}

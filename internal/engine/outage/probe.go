@@ -1,0 +1,107 @@
+package outage
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/feature/deferral"
+	"github.com/waybill-go/waybill/internal/storage/flow"
+)
+
+const (
+	probeEvery = 3 * time.Second
+	// probes is how many deliveries a round wakes. Those that are still under way in any worker count too, so that a
+	// destination that hangs doesn't fill the slots.
+	probes = 3
+	// probeRest is how long a delivery is passed over after a run, because it may be one that never succeeds.
+	probeRest = 10 * time.Second
+)
+
+// probeGap needs the lock. While other deliveries succeed, a worker's probes use at most an eighth of the declared rate.
+func (to *destination) probeGap() time.Duration {
+	rate := flow.Declared(to.receiver).Limit.Rate
+	if rate == 0 {
+		return probeEvery
+	}
+	gap := time.Duration(min(8*(probes+1)/rate, longestPark.Seconds()) * float64(time.Second))
+	if time.Since(to.succeededAt) > gap {
+		return probeEvery
+	}
+	return max(gap, probeEvery)
+}
+
+// probeIfDue returns the time of the next round, or zero if nothing is parked.
+func (to *destination) probeIfDue(at time.Time) (next time.Time) {
+	began := time.Now()
+	if began.Before(at) {
+		return at
+	}
+	to.mu.Lock()
+	goesOn, gap := to.hasParked, to.probeGap()
+	to.hasParked = false
+	to.mu.Unlock()
+	if !at.IsZero() {
+		found, err := to.probe()
+		if err != nil && to.stopping.Err() == nil {
+			to.warnings.Warn("unavailable destination not probed, trying again", "error", err)
+		}
+		goesOn = found || err != nil
+	}
+	if !goesOn || to.stopping.Err() != nil {
+		return time.Time{}
+	}
+	return time.Now().Add(gap)
+}
+
+// probe reports whether any delivery still waits for the destination.
+func (to *destination) probe() (found bool, err error) {
+	parked, err := to.parked(to.stopping, longestPark)
+	if err != nil {
+		return false, err
+	}
+	sample, underWay, err := to.table.Sample(to.stopping, parked)
+	if err != nil {
+		return false, err
+	}
+	_, err = to.table.Wake(to.stopping, parked, chooseProbes(sample, probes-underWay, parked.Now))
+	return len(sample)+underWay > 0, err
+}
+
+// chooseProbes picks each of up to n deliveries by another rule, because any one rule could keep picking deliveries that
+// never succeed: the key whose last run is longest ago, the newest failure, and chance.
+func chooseProbes(sample []deferral.Parked, n int, now time.Time) (ids []int64) {
+	keyTriedAt := map[string]time.Time{}
+	for _, p := range sample {
+		keyTriedAt[p.Target] = clock.Latest(keyTriedAt[p.Target], p.TriedAt)
+	}
+	rules := [probes]struct {
+		rest    time.Duration
+		compare func(a, b deferral.Parked) int
+	}{
+		{probeRest, func(a, b deferral.Parked) int {
+			return cmp.Or(keyTriedAt[a.Target].Compare(keyTriedAt[b.Target]), a.TriedAt.Compare(b.TriedAt))
+		}},
+		// It only skips one round, because a new outage can have a single delivery among many of a dead tenant.
+		{probeEvery * 3 / 2, func(a, b deferral.Parked) int { return b.DeferredAt.Compare(a.DeferredAt) }},
+		{probeRest, func(_, _ deferral.Parked) int { return 0 }},
+	}
+	rand.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
+	rested := func(length time.Duration) []deferral.Parked {
+		return slices.DeleteFunc(slices.Clone(sample), func(p deferral.Parked) bool {
+			return now.Sub(p.TriedAt).Abs() < length || slices.Contains(ids, p.ID)
+		})
+	}
+	for _, rule := range rules[:max(n, 0)] {
+		candidates := rested(rule.rest)
+		if len(candidates) == 0 {
+			candidates = rested(probeEvery / 2)
+		}
+		if len(candidates) > 0 {
+			ids = append(ids, slices.MinFunc(candidates, rule.compare).ID)
+		}
+	}
+	return ids
+}

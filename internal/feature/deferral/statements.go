@@ -1,0 +1,79 @@
+package deferral
+
+import "github.com/waybill-go/waybill/internal/storage/sqldb"
+
+// statements are the texts for one database.
+type statements struct {
+	parkedReceivers, sample, underWay, next, lastUnavailable string
+	wake                                                     sqldb.Operation
+
+	markedInSample, summary, otherRetries, ages, agesOfKeys, recent string
+}
+
+// dialect has the parts in which the databases differ.
+type dialect struct {
+	pending, retrying, claimed string // the table of deliveries with an index, and the WHERE that matches it
+	history                    string
+	inRows                     string // compares a column with the list @rows
+	nextAttempt                string
+	wake                       sqldb.Operation
+}
+
+const (
+	// A worker of 0.9.0 clears deferred_at after an ordinary error, but leaves deferred_as.
+	isUnavailable = `deferred_as = 'unavailable' AND deferred_at IS NOT NULL`
+	isOther       = `status = 'pending' AND (deferred_as IS NULL OR deferred_at IS NULL)`
+	// A release clears taken_at, and its delay must not be cut short. Held rows are after @until.
+	isParked  = isUnavailable + ` AND taken_at IS NOT NULL AND available_at > @at AND available_at < @until`
+	isRunning = `status = 'claimed' AND taken_at IS NOT NULL`
+)
+
+func (d dialect) statements() *statements {
+	const ofReceiver = ` AND receiver = @receiver`
+	pending, retrying, claimed := d.pending+ofReceiver, d.retrying+ofReceiver, d.claimed+ofReceiver
+	withClaimed := func(columns, others string) string {
+		return `(SELECT ` + columns + ` FROM ` + others + ` UNION ALL SELECT ` + columns + ` FROM ` + claimed + `) AS owed`
+	}
+	bothEnds := func(columns, from string) string {
+		rows := `SELECT ` + columns + ` FROM ` + from + ` ORDER BY available_at`
+		return `SELECT * FROM (` + rows + ` LIMIT 100) AS earliest UNION SELECT * FROM (` + rows + ` DESC LIMIT 100) AS latest`
+	}
+	count := func(condition string) string { return `count(CASE WHEN ` + condition + ` THEN 1 END)` }
+	owed := withClaimed(`target, due_at, snoozed_until, CASE WHEN `+isRunning+` THEN 0 ELSE 1 END AS waits`, pending)
+	const ages = `SELECT min(since), min(CASE WHEN waits = 1 THEN since END) FROM `
+	windowStart := `(SELECT max(id) FROM ` + d.history + `) - 100000`
+	attempts := ` FROM ` + d.history + ` WHERE receiver = @receiver AND id > `
+
+	return &statements{
+		parkedReceivers: `SELECT DISTINCT receiver FROM ` + d.retrying + ` AND ` + isUnavailable,
+		sample:          bothEnds(`id, target, deferred_at, taken_at`, retrying+` AND `+isParked),
+		underWay:        `SELECT count(*) FROM ` + claimed + ` AND ` + isUnavailable,
+		next: `
+SELECT id FROM ` + retrying + ` AND ` + isParked + ` AND deferred_at > @since AND taken_at <= @before
+ ORDER BY available_at LIMIT @limit`,
+		lastUnavailable: `
+SELECT max(ended_at) FROM ` + d.history + ` WHERE delivery_id` + d.inRows + ` AND deferred_as = 'unavailable'`,
+		wake: d.wake,
+
+		markedInSample: `
+SELECT count(deferred_as) + count(snoozed_until)
+  FROM (` + bothEnds(`deferred_as, snoozed_until`, retrying) + `
+         UNION ALL
+        SELECT deferred_as, snoozed_until FROM ` + claimed + `) AS sampled`,
+		summary: `
+SELECT count(snoozed_until), ` + count(isUnavailable) + `,
+       ` + count(isUnavailable+` AND status = 'pending' AND next_at > @at`) + `, ` + count(isUnavailable+` AND `+isRunning) + `,
+       min(CASE WHEN ` + isUnavailable + ` THEN CASE WHEN snoozed_until > deferred_at THEN snoozed_until ELSE deferred_at END END),
+       ` + count(isOther) + `, ` + count(isOther+` AND next_at > @at`) + `, max(CASE WHEN ` + isOther + ` THEN next_at END)
+  FROM ` + withClaimed(`status, taken_at, deferred_at, deferred_as, snoozed_until, `+d.nextAttempt+` AS next_at`, retrying),
+		otherRetries: `SELECT id FROM ` + retrying + ` AND ` + isOther + ` ORDER BY available_at LIMIT @limit`,
+		ages:         ages + `(SELECT COALESCE(snoozed_until, due_at) AS since, waits FROM ` + owed + `) AS ages`,
+		agesOfKeys: ages + `(
+SELECT COALESCE(max(snoozed_until), min(due_at)) AS since, max(waits) AS waits FROM ` + owed + ` GROUP BY target) AS ages`,
+		recent: `
+SELECT (SELECT ended_at` + attempts + `COALESCE(
+               (SELECT id` + attempts + windowStart + ` AND outcome = 'succeeded' ORDER BY id DESC LIMIT 1), ` + windowStart + `)
+           AND deferred_as = 'unavailable' ORDER BY id LIMIT 1),
+       COALESCE((SELECT delivery_id` + attempts + windowStart + ` AND deferred_as = 'unavailable' ORDER BY id DESC LIMIT 1), 0)`,
+	}
+}
