@@ -26,7 +26,8 @@ func (a *app) errorsCommand() *cobra.Command {
 Errors that differ only in numbers, ids, times or quoted values are grouped as one cause, and
 the newest of them is shown as the example. At most the newest 100,000 attempts are read.
 
-ATTEMPTS counts the failed attempts. FAILED counts the deliveries that have failed for good.`,
+ATTEMPTS counts the failed attempts, and the runs that found their destination unavailable.
+FAILED counts the deliveries that have failed for good.`,
 		Example: "  bridge errors --since 06:33",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		if batch != 0 && !since.IsZero() {
@@ -82,4 +83,12 @@ func printCauses(out io.Writer, causes []ops.Cause, none string, now time.Time) 
 			ops.Clock(cause.First, now), ops.Clock(cause.Last, now), cause.Delivery, ops.Brief(cause.Error))
 	}
 	table.print(out)
+	named := map[string]bool{}
+	for _, cause := range causes {
+		if cause.Worker != "" && !named[cause.Receiver] {
+			named[cause.Receiver] = true
+			fmt.Fprintf(out, "\nNearly all recent failures of %s were on the worker %s, while other workers succeeded.\n",
+				printable(ops.ReceiverName(cause.Receiver)), printable(cause.Worker))
+		}
+	}
 }

@@ -143,7 +143,7 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 		fmt.Fprintf(out, "\nwarning: %s\n", printable(a.named(warning)))
 	}
 	for _, hint := range report.Hints {
-		fmt.Fprintf(out, "\nhint: %s\n", printable(hint))
+		fmt.Fprintf(out, "\nhint: %s\n", printable(a.named(hint)))
 	}
 	a.printPauses(out, report)
 	printWaits(out, report)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/store"
@@ -18,6 +19,8 @@ import (
 type Cause struct {
 	store.ErrorCount
 	Pause *store.Pause `json:"pause,omitempty"` // of the receiver or its lane
+	// Worker is set if nearly all of the receiver's recent failures are that worker's, while other workers succeeded.
+	Worker string `json:"worker,omitempty" dashboard:"show"`
 }
 
 // Errors returns why attempts have failed since a time, most frequent first. Errors with the
@@ -28,7 +31,30 @@ func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, erro
 	if err != nil {
 		return nil, err
 	}
-	return withPauses(ctx, st, counts)
+	causes, err := withPauses(ctx, st, counts)
+	if err != nil {
+		return nil, err
+	}
+	return causes, nameWorkers(ctx, st, causes, since)
+}
+
+// nameWorkers sets Cause.Worker. It only reads the runs of the receivers with the most frequent errors.
+func nameWorkers(ctx context.Context, st store.Store, causes []Cause, since time.Time) (err error) {
+	const mostReceivers = 10
+	suspects := map[string]*read.SuspectWorker{}
+	for i, cause := range causes {
+		suspect, known := suspects[cause.Receiver]
+		if !known && len(suspects) < mostReceivers {
+			if suspect, err = read.SuspectWorkerOf(ctx, st, cause.Receiver, since, cause.Last); err != nil {
+				return err
+			}
+			suspects[cause.Receiver] = suspect
+		}
+		if suspect != nil && suspect.Deliveries[cause.Delivery] {
+			causes[i].Worker = phrase.ProcessName(suspect.ID)
+		}
+	}
+	return nil
 }
 
 func withPauses(ctx context.Context, st store.Store, counts []store.ErrorCount) ([]Cause, error) {
@@ -38,7 +64,7 @@ func withPauses(ctx context.Context, st store.Store, counts []store.ErrorCount) 
 	}
 	causes := []Cause{} // not null in JSON
 	for _, count := range counts {
-		causes = append(causes, Cause{count, now.PauseOf(count.Receiver)})
+		causes = append(causes, Cause{ErrorCount: count, Pause: now.PauseOf(count.Receiver)})
 	}
 	return causes, nil
 }

@@ -57,6 +57,9 @@ type Problem struct {
 	Target     string    `json:"target,omitempty"`      // the key that is paused
 	Event      string    `json:"event,omitempty"`       // the name that no receiver matches
 	Batch      int64     `json:"batch,omitempty"`       // the one that is blocked
+
+	// Unavailable reports that the receiver returns waybill.Unavailable, so its deliveries will continue by themselves.
+	Unavailable bool `json:"unavailable,omitempty"`
 }
 
 // Process is a relay or a worker.
@@ -141,7 +144,7 @@ func problemOf(found problem.Finding) Problem {
 	return Problem{
 		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since, Text: text, Fix: fix,
 		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
-		Event: found.Event, Down: found.Down, Batch: found.Batch,
+		Event: found.Event, Down: found.Down, Batch: found.Batch, Unavailable: found.Unavailable,
 	}
 }
 

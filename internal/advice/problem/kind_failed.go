@@ -23,9 +23,12 @@ var failedKind = definition{
 	Reads:         firedEvents,
 	RetriesFailed: true,
 	Reporters:     []reporter{failed},
-	Unless:        func(v Verdict, f Finding) bool { return v.Causes[f.Receiver()].Kind == Failing },
-	Remedy:        forReceiver("Once you have fixed the cause, retry:", command.RetryFailed),
-	Buttons:       failedButtons,
+	Unless: func(v Verdict, f Finding) bool {
+		cause := v.Causes[f.Receiver()]
+		return cause.Kind == Failing && !cause.Unavailable
+	},
+	Remedy:  forReceiver("Once you have fixed the cause, retry:", command.RetryFailed),
+	Buttons: failedButtons,
 }
 
 // firedEvents has the names of the failure events that each receiver's failed deliveries have fired.

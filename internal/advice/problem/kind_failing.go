@@ -21,7 +21,9 @@ var failingKind = definition{
 	Kind:          Failing,
 	RetriesFailed: true,
 	Meaning: "Most of a receiver's attempts have been failing for 2 minutes, or one delivery has been failing for 10 " +
-		"minutes. For webhooks, several endpoints are failing and none has succeeded for 15 minutes.",
+		"minutes. For webhooks, several endpoints are failing and none has succeeded for 15 minutes. It also " +
+		"covers a destination that has been unavailable for 2 minutes, and a worker that fails while others succeed.",
+	Reads:   suspectWorkers,
 	Buttons: failingButtons,
 }
 
@@ -68,7 +70,7 @@ func failedInARow(r *read.Receiver) int {
 	last := slices.IndexFunc(r.Newest, func(a store.Attempt) bool { return a.Outcome == string(waybill.Succeeded) })
 	deliveries := map[int64]bool{}
 	for i, attempt := range r.Newest {
-		if !attempt.TakenAt.IsZero() && (last < 0 || (i < last && attempt.Attempts <= 1)) {
+		if !attempt.TakenAt.IsZero() && attempt.DeferredAs != store.Snoozed && (last < 0 || (i < last && attempt.Attempts <= 1)) {
 			deliveries[attempt.DeliveryID] = true
 		}
 	}
@@ -80,7 +82,7 @@ func failedInARow(r *read.Receiver) int {
 func failing(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, r := range open {
 		k := streakOf(s, r)
-		goesOn := r.Retrying > 0 || (k.gaveUp > 0 && s.Age(k.last) < read.LateAfter)
+		goesOn := r.Failing() > 0 || (k.gaveUp > 0 && s.Age(k.last) < read.LateAfter)
 		stopped := r.IsPausedByOperator() || hasPausedKeyAfter(r, k.last)
 		if k.failed < few || s.Age(k.since) < read.GraceTime || !goesOn || stopped || r.EndpointsFail {
 			continue
@@ -88,7 +90,7 @@ func failing(s *read.State, open []*read.Receiver) (found []Finding) {
 		down := k.succeeded == 0 && failedInARow(r) >= few
 		subject, succeeded := r.Name+" has been down", "none"
 		if !down {
-			subject = keepFailing(max(1, r.Retrying+min(k.gaveUp, r.Failed)), r)
+			subject = keepFailing(max(1, r.Failing()+min(k.gaveUp, r.Failed)), r)
 		}
 		if k.succeeded > 0 {
 			succeeded = words.Grouped(k.succeeded)
@@ -174,8 +176,8 @@ func refusals(s *read.State, open []*read.Receiver) (found []Finding) {
 		}
 		list := command.List(waybill.Pending, r.Key)
 		found = append(found, causeOf(r, Finding{
-			Kind: Failing, Since: r.FailingSince, Deliveries: r.Retrying, RetryNow: true,
-			What:    keepFailing(r.Retrying, r) + ", the oldest since " + s.Clock(r.FailingSince),
+			Kind: Failing, Since: r.FailingSince, Deliveries: r.Failing(), RetryNow: true,
+			What:    keepFailing(r.Failing(), r) + ", the oldest since " + s.Clock(r.FailingSince),
 			Details: []string{phrase.Brief(r.LastError)},
 			Remedy: Remedy{
 				Advice:  "See what is failing with `" + list + "`. " + retryWithoutBackoff,
@@ -188,7 +190,7 @@ func refusals(s *read.State, open []*read.Receiver) (found []Finding) {
 
 func failingButtons(f Finding) []Button {
 	errors := Button{"Show the errors", f.page("errors", ""), Everyone}
-	if f.Receiver() == "" {
+	if f.Receiver() == "" || f.Unavailable {
 		return []Button{errors}
 	}
 	retry := Button{"Retry failed deliveries", f.page("retry", ""), Operators}

@@ -52,6 +52,7 @@ var kinds = []*definition{
 // one cause must not look like several. So their order goes from the specific to the general.
 var explainers = []func(s *read.State, open []*read.Receiver) []Finding{
 	noStandby, writesRefused, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, hanging,
-	shortOfConnections, slotsHeld, silentEndpoints, failing, throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals,
+	shortOfConnections, brokenWorkers, unavailable, slotsHeld, silentEndpoints, failing,
+	throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals,
 	limited, quiet, overdue,
 }

@@ -85,6 +85,8 @@ type Finding struct {
 	Event      string // the name that no receiver matches
 	RetryNow   bool   // the command ends the wait of pending deliveries
 
+	Unavailable bool // the deliveries continue by themselves when their destination is back
+
 	Explains []string // the receivers whose work waits because of it
 	Down     bool     // nothing succeeds, and the cause is not in single deliveries
 	Stalled  bool     // the present rates do not say when the receiver will be done

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/deferral"
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/store"
 )
@@ -16,6 +17,12 @@ import (
 // Details are the facts about a receiver that need single rows. Each is read only after the counts have shown a
 // sign of trouble, so a healthy receiver costs no statement. The rows are a sample of at most PageSize.
 type Details struct {
+	// Deferrals is empty unless deliveries have returned waybill.Snooze or waybill.Unavailable.
+	Deferrals deferral.Summary
+	Outage    Outage
+	// BackoffUntil is RetriesUntil without those deliveries.
+	BackoffUntil time.Time
+
 	// FailingSince is since when the oldest delivery with a failed attempt has been failing. It is known once the
 	// receiver has owed a delivery for LateAfter. Paused keys do not count.
 	FailingSince time.Time
@@ -40,13 +47,13 @@ type Details struct {
 // IsNotRun reports whether workers have released a delivery with this error, because they cannot run it.
 func IsNotRun(lastError string) bool { return strings.HasPrefix(lastError, store.NotRun) }
 
-// WasDeferred reports whether an attempt has ended with waybill.Defer.
+// WasDeferred reports whether an attempt has ended with waybill.Defer, Snooze or Unavailable.
 func WasDeferred(attempt store.Attempt) bool { return attempt.Outcome == "deferred" }
 
 func (s *State) readDetails(ctx context.Context, st store.Store) error {
 	for _, r := range s.Receivers {
 		for _, step := range []func(context.Context, store.Store, *Receiver) error{
-			s.readFailingSince, s.readEndpoints, s.readNewest, s.readProgress, s.readOverdueKeys,
+			s.readDeferrals, s.readFailingSince, s.readEndpoints, s.readNewest, s.readProgress, s.readOverdueKeys,
 		} {
 			if err := step(ctx, st, r); err != nil {
 				return err
@@ -59,13 +66,18 @@ func (s *State) readDetails(ctx context.Context, st store.Store) error {
 // readFailingSince asks the history. With order or limits the due time does not say when a delivery began to fail,
 // because it can wait for hours before its first attempt.
 func (s *State) readFailingSince(ctx context.Context, st store.Store, r *Receiver) error {
-	if r.Retrying == 0 || !s.Owes(r, LateAfter) {
+	if r.Failing() == 0 || !s.Owes(r, LateAfter) {
 		return nil
 	}
-	if r.Flow == nil {
+	isOldest := r.Flow == nil && r.Deferrals.Unavailable == 0
+	if isOldest {
 		r.FailingSince = r.Oldest
 	}
-	next, err := figures.TableOf(st).NextRetries(ctx, r.Key, PageSize)
+	nextRetries := figures.TableOf(st).NextRetries
+	if r.Deferrals.Exist() {
+		nextRetries = deferral.TableOf(st).OtherRetries
+	}
+	next, err := nextRetries(ctx, r.Key, PageSize)
 	if err != nil {
 		return err
 	}
@@ -76,9 +88,9 @@ func (s *State) readFailingSince(ctx context.Context, st store.Store, r *Receive
 		return err
 	}
 	attempts, err := st.History(ctx, store.HistoryFilter{Delivery: rows[len(rows)-1].ID, Limit: PageSize})
-	r.Deferred = len(attempts) > 0 && WasDeferred(attempts[0])
+	r.Deferred = len(attempts) > 0 && WasDeferred(attempts[0]) && attempts[0].DeferredAs == ""
 	for _, attempt := range attempts { // newest first
-		if r.Flow == nil || waybill.Status(attempt.Outcome).Settled() {
+		if isOldest || (attempt.DeferredAs == store.Snoozed && attempts[0].DeferredAs == "") || waybill.Status(attempt.Outcome).Settled() {
 			break
 		}
 		r.FailingSince = attempt.EndedAt

@@ -47,6 +47,8 @@ SELECT id, CASE WHEN size <= 16000 OR sum(size) OVER (ORDER BY size, id) - size 
 
 	runs: runsSQL(`waybill_history FORCE INDEX (PRIMARY)`, ` IN (@ids)`, ` IN (@receivers)`),
 
+	workerRuns: workerRunsSQL(`waybill_history`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill_delivery FORCE INDEX (PRIMARY)`, history: `waybill_history`,
 		due:      `waybill_delivery FORCE INDEX (by_due)`,

@@ -50,6 +50,8 @@ SELECT retried_at FROM waybill.history WHERE delivery_id = @delivery::bigint AND
 
 	runs: runsSQL(`waybill.history`, ` = ANY(@ids::bigint[])`, ` = ANY(@receivers::text[])`),
 
+	workerRuns: workerRunsSQL(`waybill.history`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill.delivery`, due: `waybill.delivery`, claimed: `waybill.delivery`, history: `waybill.history`,
 		retrying: `waybill.delivery` + whereRetrying, failed: `waybill.history` + whereFailed,

@@ -52,6 +52,8 @@ SELECT id, octet_length(payload) AS size FROM waybill_event WHERE id IN (SELECT 
 
 	runs: runsSQL(`waybill_history`, ` IN (SELECT value FROM json_each(@ids))`, ` IN (SELECT value FROM json_each(@receivers))`),
 
+	workerRuns: workerRunsSQL(`waybill_history`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill_delivery`, history: `waybill_history`,
 		due:      `waybill_delivery INDEXED BY waybill_delivery_due`,

@@ -32,6 +32,7 @@ type statements struct {
 
 	queuedSince   string
 	busyKeys      string // has a part for each status, because each has its own index
+	workerRuns    func(sqldb.Tables) string
 	retryTimes    string
 	payloadStarts string
 	runs          runStatements

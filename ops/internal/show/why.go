@@ -130,13 +130,23 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 	case !d.AvailableAt.After(now.At):
 		return describeWait(now, d)
 	case len(d.History) > 0 && read.WasDeferred(d.History[len(d.History)-1]):
-		why = fmt.Sprintf("the destination asked Waybill to wait, so it will run again at %s%s",
-			now.UTC(d.AvailableAt), lastError(d))
+		why = fmt.Sprintf("%s %s%s", describeDeferral(d.History[len(d.History)-1].DeferredAs), now.UTC(d.AvailableAt), lastError(d))
 		return why, retry
 	case d.LastError != "":
 		return fmt.Sprintf("its %s is scheduled for %s%s", nth(d.Attempts+1), now.UTC(d.AvailableAt), lastError(d)), retry
 	}
 	return "it is due at " + now.UTC(d.AvailableAt), ""
+}
+
+// describeDeferral returns the words before the time of the next run.
+func describeDeferral(as store.Deferral) string {
+	switch as {
+	case store.Snoozed:
+		return "its receiver has snoozed it until"
+	case store.Unavailable:
+		return "its destination is unavailable, so it will run again by"
+	}
+	return "the destination asked Waybill to wait, so it will run again at"
 }
 
 // describeUnplanned says why a subscriber has no deliveries of an event yet.
