@@ -36,7 +36,7 @@ func declarePublisher(reg *waybill.Registry, broker jetstream.Publisher) {
 		defer cancel()
 		d := waybill.DeliveryFrom(ctx)
 		_, err := broker.Publish(ctx, d.Event.Name, d.Event.Payload, jetstream.WithMsgID(d.IdempotencyKey()))
-		return err
+		return waybill.Unavailable(err) // nil stays nil
 	}, waybill.Options{Lease: 30 * time.Second, Flow: &waybill.Flow{Key: byInvoice, Ordered: true}})
 }
 
