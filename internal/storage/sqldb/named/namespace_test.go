@@ -49,3 +49,10 @@ func TestLiteralsThatNameTablesAreMarked(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkInNamespace(b *testing.B) {
+	text := strings.Repeat("INSERT INTO waybill.event (uid, name, version, payload, headers, dedupe_key, recorded_at) ", 12)
+	for b.Loop() {
+		InNamespace(text, "waybill.", "shop.")
+	}
+}
