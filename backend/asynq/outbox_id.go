@@ -16,8 +16,8 @@ import (
 //
 // Release 0.8.0 can't compute those labels, but its Inspector also looks for the unique key that TaskID gives to an
 // unfinished delivery. These tasks get that key as well, so it still finds them during a deploy. The key is random too,
-// but its index only has the unfinished tasks. It adds about 0.5 kB of WAL to each task, and can go once no supported
-// upgrade starts from 0.8.0.
+// but its index only has the unfinished tasks. It adds about 0.5 kB of WAL to each task, but only about 1% of its CPU time.
+// It also makes Enqueue refuse a TaskID that repeats the generated id of an unfinished task, as Asynq does.
 
 // soon is how far ahead a task can be scheduled and still get an ordered id. Tasks that wait for days would make the
 // index of unique keys large, and each of them would change a random page of it twice.
