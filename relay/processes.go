@@ -43,6 +43,7 @@ func (r *Relay) process() store.Process {
 	state.InMemory = r.queue.limiter != nil
 	state.Flow = true
 	state.Pauses = true
+	state.MaxLostRuns = r.config.MaxLostRuns
 	state.Expiry = r.expiry.receivers != nil
 	for _, receiver := range r.store.Info().Registry.Receivers(r.config.Lane) {
 		state.Receivers = append(state.Receivers, receiver.Key)

@@ -64,7 +64,8 @@ type Config struct {
 	// lost, and only sends it again when its queue lease has expired.
 	Unordered bool
 	// MaxLostRuns is how many runs of a row may end without an outcome before the row
-	// fails. Defaults to 4, because a worker runs a row alone after 3 lost runs.
+	// fails. Defaults to 5, because workers run a row apart from similar ones after 3 lost runs, and alone after 4.
+	// With 4 they go straight to the run alone, which is slower. With less, the neighbors of a crashing row can fail too.
 	MaxLostRuns int
 	// Passes ends Run after that many looks at the database. Defaults to 0: no end.
 	Passes int
@@ -170,7 +171,7 @@ func New(config Config) (*Relay, error) {
 	config.Lane = cmp.Or(config.Lane, waybill.DefaultLane)
 	config.BatchSize = cmp.Or(config.BatchSize, 100)
 	config.Poll = cmp.Or(config.Poll, time.Second)
-	config.MaxLostRuns = cmp.Or(config.MaxLostRuns, 4)
+	config.MaxLostRuns = cmp.Or(config.MaxLostRuns, 5)
 	config.Logger = cmp.Or(config.Logger, slog.Default())
 	info := config.Store.Info()
 	if err := config.check(info.Registry); err != nil {

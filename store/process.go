@@ -54,6 +54,8 @@ type QueueState struct {
 	Pauses bool `json:"pauses,omitempty"`
 	// Expiry reports that the relay cancels expired deliveries itself. Release 0.9.0 leaves that to the workers.
 	Expiry bool `json:"expiry,omitempty"`
+	// MaxLostRuns is how many lost runs make the relay fail a delivery. Releases up to 0.9.0 don't report it.
+	MaxLostRuns int `json:"max_lost_runs,omitempty"`
 	// Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
 	Keyed []string `json:"keyed,omitempty" dashboard:"show"`
 	// Unchecked has the events of each receiver that could miss one unnoticed: it has targets, and does not subscribe.
@@ -103,6 +105,8 @@ type QueueState struct {
 	Hanging map[string]int `json:"hanging,omitempty" dashboard:"show"`
 	// HangingDeliveries has the delivery's id for each of those runs, so an id can occur several times.
 	HangingDeliveries []int64 `json:"hanging_deliveries,omitempty"`
+	// Isolated has the ids of up to 100 deliveries that the worker has put off because of their lost runs.
+	Isolated []int64 `json:"isolated,omitempty"`
 	// ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's
 	// MaxConns.
 	ShortOfConnections []string `json:"short_of_connections,omitempty" dashboard:"show"`

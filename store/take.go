@@ -12,13 +12,13 @@ import (
 // rows can be taken in smaller batches.
 var ErrTooLarge = errors.New("too large for one batch: take fewer deliveries at once")
 
-// AloneAfter is how many runs a row may lose until it has to run alone in its worker. Its
-// receiver may end the process, and the rows alongside it would lose a run too. If a run alone
-// is lost as well, a relay fails the row.
+// AloneAfter is how many runs a row may lose until workers isolate it, because it may be what ends their process.
+// Its next run is apart from other such rows, and the one after that is alone in its worker. If that run is lost as
+// well, a relay fails the row.
 const AloneAfter = 3
 
 // Beside is plumbing for workers. It returns the context for the takes of a worker that runs several receivers at a
-// time. These takes leave out rows that have to run alone.
+// time. These takes leave out rows that have to run apart or alone.
 func Beside(ctx context.Context) context.Context {
 	return hint.With(ctx, func(h *hint.Hints) { h.Beside = true })
 }

@@ -105,7 +105,7 @@ func (b *testBundle) loseRuns(messages []waybill.Message, runs int) []waybill.Me
 }
 
 // TestRowWithLostRunsRunsAlone: the worker waits for its running receivers, and starts the
-// others afterwards.
+// others afterwards. It knows of no relay, so this could be the last run.
 func TestRowWithLostRunsRunsAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -176,13 +176,13 @@ func TestRowWithLostRunsHoldsOthersBackBriefly(t *testing.T) {
 		b := setupWith(t, reg)
 		event := func(name string) waybill.Event { return waybill.Event{Name: name, Payload: []byte(`{}`)} }
 		b.store.FireAll(t.Context(), event("suspect"))
-		suspect := b.loseRuns(b.claimDue(store.ClaimRequest{}), store.AloneAfter)[0]
+		suspect := b.loseRuns(b.claimDue(store.ClaimRequest{}), store.AloneAfter+1)[0]
 		b.store.Release(t.Context(), []waybill.Message{suspect}, 100*time.Millisecond) // the long run begins first
 		b.store.FireAll(t.Context(), event("long"))
 		stop := b.runAll(1)
 		began := time.Now()
 		for !ran.Load() && time.Since(began) < time.Hour {
-			if row := b.row(suspect.DeliveryID); row.Starts != store.AloneAfter {
+			if row := b.row(suspect.DeliveryID); row.Starts != store.AloneAfter+1 {
 				t.Fatalf("row %+v counts a run that has not begun", row)
 			}
 			b.fire(1)

@@ -102,7 +102,7 @@ func openLossy(t *testing.T, config *pgxpool.Config, text string) *Store {
 	return lossy
 }
 
-// Relays fail a row after four lost runs. A payload that never reaches a worker must not cause them.
+// Relays fail a row after five lost runs. A payload that never reaches a worker must not cause them.
 func TestLostAnswersAddUpToOneLostRun(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

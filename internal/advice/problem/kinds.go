@@ -24,6 +24,7 @@ var kinds = []*definition{
 	&slotsHeldKind,
 	&throttledKind,
 	&lateKind,
+	&isolatedKind,
 	&clockKind,
 	&blockedKind,
 	&batchBlockedKind,
@@ -53,6 +54,6 @@ var kinds = []*definition{
 var explainers = []func(s *read.State, open []*read.Receiver) []Finding{
 	noStandby, writesRefused, queueDown, sharedNames, absentSubscribers, unserved, crashing, oldRelays, hanging,
 	shortOfConnections, brokenWorkers, unavailable, slotsHeld, silentEndpoints, failing,
-	throttled, sharedLanes, lostRuns, stuck, lostMessages, late, refusals,
+	throttled, sharedLanes, lostRuns, isolated, stuck, lostMessages, late, refusals,
 	limited, quiet, overdue,
 }

@@ -92,6 +92,14 @@ func (o *Overview) Hanging(receiver string) (runs int) {
 	return runs
 }
 
+// Isolated returns the deliveries that workers have recently put off because of their lost runs.
+func (o *Overview) Isolated() (ids []int64) {
+	for _, report := range o.Reports {
+		ids = append(ids, report.Isolated...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(ids)))
+}
+
 // IsShortOfConnections reports whether runs of a receiver have recently had to wait because of a store's MaxConns.
 func (o *Overview) IsShortOfConnections(receiver string) bool {
 	for _, report := range o.Reports {

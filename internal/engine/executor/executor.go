@@ -6,8 +6,9 @@
 // run_overrun.go deals with receivers that keep running after their context is cancelled.
 //
 // slots.go shares the slots between receivers, using the rule in slots_share.go. slots_admit.go releases deliveries that
-// don't get a slot, and slots_alone.go isolates those that may be crashing the process. batch.go combines the database
-// writes of all slots, and stop.go shuts the executor down. Most of its tests are in package worker.
+// don't get a slot, and slots_apart.go and slots_alone.go isolate those that may be crashing the process. batch.go
+// combines the database writes of all slots, and stop.go shuts the executor down. Most of its tests are in package
+// worker.
 package executor
 
 import (
@@ -45,6 +46,7 @@ type Executor struct {
 	extending   chan struct{} // is full while the lease of a finished run is extended
 	connections *connections  // nil if the store doesn't limit runs in transactions
 	running     atomic.Int64  // receivers that have not returned
+	isolation   isolation
 	alone       alone
 	cancels     *cancels
 	instantRun  atomic.Pointer[time.Time] // the end of the last run that was shorter than batchWait
@@ -92,7 +94,7 @@ func New(config Config) *Executor {
 	e.unacked = make(chan struct{}, max(4*config.Slots, 200))
 	e.unfired = make(chan struct{}, cap(e.unacked))
 	e.extending = make(chan struct{}, 1)
-	e.alone.lock = make(chan struct{}, 1)
+	e.isolation.waiting = map[int64]time.Time{}
 	e.takes = newBatcher(e.takeBatch, e.databaseWorks)
 	e.takesAlone = newBatcher(e.takeBatchAlone, e.databaseWorks)
 	e.takes.complete = e.allGathered
@@ -173,8 +175,8 @@ func (e *Executor) Execute(ctx context.Context, job Job) (recorded <-chan struct
 
 	began := time.Now()
 	taken, recorded, err := e.takeAndRun(ctx, e.takes, job, slot)
-	if e.hasToRunAlone(taken) {
-		taken, err = e.runAlone(ctx, job, taken)
+	if e.needsIsolation(taken) {
+		taken, err = e.isolate(ctx, job, taken)
 	}
 	if err == nil && taken.Refusal != "" {
 		e.refused(taken, time.Since(began))
@@ -195,6 +197,9 @@ func (e *Executor) takeAndRun(
 			e.releaseTaken(slot, taken.Delivery, 0)
 			return taken, nil, nil
 		}
+		if takes == e.takesAlone {
+			e.logIsolatedRun(slot, taken.Delivery)
+		}
 		r := e.run(ctx, taken, result{expires: expires, leaveConnection: leave}, job.Run)
 		leave()
 		e.recordRun(r.took)
@@ -213,6 +218,7 @@ func (e *Executor) describe() store.Process {
 		running = 0
 	}
 	reports := cmp.Or(e.reports.State(), &store.QueueState{})
+	reports.Isolated = e.isolation.report()
 	reports.Cancels = e.driver.CanInterrupt()
 	return store.Process{
 		ID: e.id, Kind: "worker", Lanes: e.config.Lanes, Slots: max(e.config.Slots, running), Running: running,

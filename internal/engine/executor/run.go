@@ -78,9 +78,6 @@ func (e *Executor) run(ctx context.Context, taken waybill.Taken, r result, run H
 	if e.deferOnlyAttempt(ctx, &r) {
 		return r
 	}
-	if d.LostRuns >= store.AloneAfter {
-		e.logOf(d).Warn("delivery runs alone, because its last runs ended without an outcome", "lost_runs", d.LostRuns)
-	}
 	if e.reports.CountKey(ctx, r.receiver, d) == heartbeat.ManyKeyless {
 		e.logOf(d).Warn("no event has had a key since this worker started: check Flow.Key, or flow.by in the file")
 	}

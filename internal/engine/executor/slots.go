@@ -22,6 +22,7 @@ type slots struct {
 // ticket is a message on its way through the worker. It needs one slot for its take and its run.
 type ticket struct {
 	lane    *lane
+	needs   need
 	arrived time.Time
 	granted chan struct{} // signals the slot
 	holds   bool
@@ -73,7 +74,7 @@ const (
 
 // ask requests the slots for a take.
 func (s *slots) ask(l *lane, needs need) *ticket {
-	t := &ticket{lane: l, arrived: time.Now(), granted: make(chan struct{}, 1)}
+	t := &ticket{lane: l, needs: needs, arrived: time.Now(), granted: make(chan struct{}, 1)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if needs == allSlots {

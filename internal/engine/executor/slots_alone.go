@@ -5,10 +5,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/store"
 )
 
-// A row that lost three runs runs alone, because its receiver may end the process. The
+// A row that lost four runs runs alone, because its receiver may end the process. The
 // takes of all other runs leave it out. The worker first waits until its other runs have
 // ended, and starts no new ones. Other workers get their messages after slotWait.
 const (
@@ -23,29 +22,16 @@ const (
 	aloneDelay = 10 * time.Second
 )
 
-// alone is the state of the rows that run alone. The delivery that holds the lock owns it.
+// alone is the state of the rows that run alone. The delivery that has the turn in isolation owns it.
 type alone struct {
-	lock  chan struct{}
 	waits int       // that were too short since the worker was idle
 	rest  time.Time // until then, others are not held back again
-}
-
-// hasToRunAlone reports whether a take left out a row because of its lost runs.
-func (e *Executor) hasToRunAlone(taken waybill.Taken) bool {
-	return taken.Refusal == waybill.RefusedHere && taken.Row.LostRuns >= store.AloneAfter &&
-		e.registry.Receiver(taken.Row.Receiver) != nil
 }
 
 // runAlone takes and runs a delivery while no other receiver runs in this worker, or
 // releases the row.
 func (e *Executor) runAlone(ctx context.Context, job Job, refused waybill.Taken) (waybill.Taken, error) {
 	a := &e.alone
-	select {
-	case a.lock <- struct{}{}:
-		defer func() { <-a.lock }()
-	default:
-		return e.runAloneLater(refused, 0)
-	}
 	if left := time.Until(a.rest); left > 0 {
 		return e.runAloneLater(refused, left)
 	}
@@ -84,9 +70,5 @@ func (e *Executor) awaitOutcome(recorded <-chan struct{}) {
 }
 
 func (e *Executor) runAloneLater(refused waybill.Taken, delay time.Duration) (waybill.Taken, error) {
-	delay = max(delay, aloneDelay)
-	log := e.log.With("delivery_id", refused.Message.DeliveryID, "receiver", refused.Row.Receiver)
-	e.logUnable(log, "delivery has lost runs, and is waiting until it can run alone", refused.Row.Receiver, delay)
-	e.releaseLater(log, refused.Message, delay)
-	return waybill.Taken{}, nil
+	return e.isolateLater(refused, max(delay, aloneDelay))
 }

@@ -174,9 +174,9 @@ type jointQueue struct {
 
 func (jointQueue) EnqueueTx(context.Context, any, string, []waybill.Message) error { return nil }
 
-// loseRuns lets four runs of the only delivery end without an outcome.
+// loseRuns lets five runs of the only delivery end without an outcome.
 func (b *testBundle) loseRuns() {
-	for run := range 4 {
+	for run := range 5 {
 		request := store.ClaimRequest{Relay: "old", Receivers: []string{"parcel.ship"}, Limit: 1, Lease: time.Minute, Expired: run > 0}
 		rows, err := b.store.Claim(b.Context(), request)
 		b.must(err)
@@ -209,7 +209,7 @@ func TestRelayFiresAfterLostRuns(t *testing.T) {
 				b.serve(b.store)
 				time.Sleep(time.Second)
 				failure := b.wantRefunds(1)[0]
-				if !strings.HasPrefix(failure.Error, "4 runs ended") || string(failure.EventPayload) != `{"Name":"7"}` || reported != 1 {
+				if !strings.HasPrefix(failure.Error, "5 runs ended") || string(failure.EventPayload) != `{"Name":"7"}` || reported != 1 {
 					b.Errorf("got %+v, and %d calls of the hook", failure, reported)
 				}
 			})

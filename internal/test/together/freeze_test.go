@@ -91,9 +91,9 @@ func TestOrderHoldsThroughFreezes(t *testing.T) {
 					want[j.key()] = append(want[j.key()], j.Name)
 				}
 				for began := time.Now(); len(s.deliveries(waybill.Succeeded)) < events; time.Sleep(time.Second) {
-					// Four freezes in one delivery look like a receiver that crashes its worker. The status advises a retry.
+					// Five freezes in one delivery look like a receiver that crashes its worker. The status advises a retry.
 					for _, d := range s.deliveries(waybill.Failed) {
-						if !strings.Contains(d.LastError, "4 runs ended without an outcome") {
+						if !strings.Contains(d.LastError, "5 runs ended without an outcome") {
 							s.Fatalf("a delivery has failed: %+v", d)
 						}
 						must(ops.Retry(s.Context(), s.tool, store.Filter{IDs: []int64{d.ID}}, byAnn))(s)

@@ -2,6 +2,7 @@ package show
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/waybill-go/waybill"
@@ -10,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/killed"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
@@ -119,6 +121,9 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 	}
 	retry := command.RetryAndWait(d.ID)
 	switch {
+	case killed.IsIsolated(d.Delivery) && (d.LastError == "" || slices.Contains(now.Isolated(), d.ID)):
+		return "it may be what crashed its workers, and each worker runs only one such delivery at a time",
+			command.Retry(d.ID) + " --now"
 	case read.IsNotRun(d.LastError):
 		reason := phrase.Brief(strings.TrimPrefix(d.LastError, store.NotRun))
 		return "workers can't run it, but will keep trying: " + reason, command.Processes
