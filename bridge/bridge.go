@@ -50,6 +50,10 @@ type Options struct {
 	PruneEvery time.Duration
 	// PruneBatchSize is how many rows are deleted in one transaction. The default depends on the store.
 	PruneBatchSize int
+
+	// Quarantine pauses a receiver that keeps crashing the process, so that the others can go on. It is off by default,
+	// because it can hold the wrong one. [worker.Config] has the rule.
+	Quarantine bool
 }
 
 // Run delivers events until ctx is cancelled. It starts a relay for each declared lane (except External ones) and one
@@ -85,7 +89,7 @@ func run(ctx context.Context, st store.Store, queue backend.TaskBackend, options
 	process.Logger = options.Logger
 	w, err := worker.New(worker.Config{
 		Store: st, Backend: newByName(process), Lanes: process.Worked, Slots: options.Slots, Drain: options.Drain,
-		Middleware: options.Middleware, Logger: options.Logger, Hooks: options.WorkerHooks,
+		Middleware: options.Middleware, Logger: options.Logger, Hooks: options.WorkerHooks, Quarantine: options.Quarantine,
 	})
 	if err != nil {
 		return err

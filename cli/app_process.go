@@ -30,6 +30,8 @@ type process struct {
 	pprof bool
 	ui    uiFlags
 
+	quarantine bool
+
 	relays []string // the lanes with a relay in this process
 	here   []string // the lanes with receivers that run in this process
 	queued []string // those of both that have a queue
@@ -44,9 +46,10 @@ type process struct {
 func (p *process) addFlags(flags *pflag.FlagSet) {
 	flags.IntVar(&p.slots, "slots", 10, "how many deliveries to run concurrently")
 	flags.DurationVar(&p.drain, "drain", 25*time.Second, "how long to wait for running receivers at shutdown")
+	flags.BoolVar(&p.quarantine, "quarantine", false, "pause a receiver that keeps crashing its workers")
 	flags.StringVar(&p.addr, "admin", "", "serve /livez, /readyz and /metrics at `host:port`; don't expose it publicly")
 	flags.BoolVar(&p.pprof, "pprof", false, "also serve /debug/pprof")
-	fromEnv(flags, "slots", "drain", "admin", "pprof")
+	fromEnv(flags, "slots", "drain", "quarantine", "admin", "pprof")
 }
 
 // addPollFlag is for the commands with relays.
@@ -110,7 +113,7 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	}
 	a.warnOfEmptyLanes()
 	a.unusedIf(p.ui.listen == "", cmd, "the process serves no dashboard", "ui-users", "ui-label", "ui-trace-url")
-	a.unusedIf(len(p.here) == 0, cmd, "no receiver runs in this process", "slots", "drain")
+	a.unusedIf(len(p.here) == 0, cmd, "no receiver runs in this process", "slots", "drain", "quarantine")
 	if p.addr != "" {
 		stop, err := p.serveAdmin()
 		if err != nil {
@@ -163,6 +166,6 @@ func (p *process) serveAdmin() (stop func(), err error) {
 func (p *process) worker(queue backend.TaskBackend, id string) (*worker.Worker, error) {
 	return worker.New(worker.Config{
 		Store: p.store, Backend: queue, Lanes: p.here, Slots: p.slots, Drain: p.drain,
-		ID: id, Logger: p.log, Hooks: p.workerHooks,
+		ID: id, Logger: p.log, Hooks: p.workerHooks, Quarantine: p.quarantine,
 	})
 }

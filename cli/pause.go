@@ -177,6 +177,8 @@ func pauseText(pause store.Pause, now time.Time) string {
 	switch pause.Cause {
 	case store.Throttled:
 		paused, why = " is paused automatically ", "because its destination asked Waybill to wait"
+	case store.Quarantined:
+		paused, why = " is paused automatically ", "because it seems to crash its workers"
 	case store.SlotsHeld:
 		paused, why = " is paused automatically ", "because it was occupying slots that other receivers need"
 	}

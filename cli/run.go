@@ -46,7 +46,7 @@ With "--backend local:", you don't need a task queue at all.`,
 					p.queue = local.New()
 				}
 				return bridge.Run(ctx, p.store, p.queue, bridge.Options{
-					Slots: p.slots, Drain: p.drain, Poll: p.poll, Logger: p.log,
+					Slots: p.slots, Drain: p.drain, Poll: p.poll, Logger: p.log, Quarantine: p.quarantine,
 					RelayHooks: p.relayHooks, WorkerHooks: p.workerHooks,
 					PruneEvery: prune.every, PruneBatchSize: prune.batchSize,
 				})

@@ -58,7 +58,7 @@ services:
   # Relays and a worker in one process. More replicas share the work.
   run:
     <<: *waybill
-    command: [bridge, run, --drain, 60s, --admin, "127.0.0.1:9090"]
+    command: [bridge, run, --quarantine, --drain, 60s, --admin, "127.0.0.1:9090"]
     depends_on:
       migrate: {condition: service_completed_successfully}
       redis: {condition: service_healthy}

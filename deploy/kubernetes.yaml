@@ -105,7 +105,7 @@ spec:
       containers:
         - name: worker
           image: waybill
-          command: [worker, --slots, "20", --drain, 60s]
+          command: [worker, --slots, "20", --quarantine, --drain, 60s]
           env:
             - {name: WAYBILL_STORE, valueFrom: {secretKeyRef: {name: waybill, key: store}}}
             - {name: WAYBILL_BACKEND, valueFrom: {secretKeyRef: {name: waybill, key: backend}}}

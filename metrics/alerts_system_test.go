@@ -174,6 +174,15 @@ func TestAlerts(t *testing.T) {
 			s.wantLast(`waybill_expired_last_hour{lane="crm",receiver="crm.notify",instance="relay-1"}`, "28")
 			s.wantLast(`waybill_attempts_total{lane="crm",outcome="expired",receiver="crm.notify",instance="relay-1"}`, "28")
 		}, []firing{{"WaybillDeliveriesExpiring", "crm", "crm.notify"}}},
+		{"quarantine", func(s *site) {
+			s.relay()
+			s.worker(10)
+			hold := store.PauseRequest{Lane: "crm", Receiver: "crm.notify", For: 15 * time.Minute, Cause: store.Quarantined}
+			if _, err := s.store.Pause(s.Context(), hold); err != nil {
+				s.Fatal(err)
+			}
+			s.pass(3*time.Minute, 1)
+		}, []firing{{"WaybillQuarantined", "crm", "crm.notify"}}},
 		{"blocked key", func(s *site) {
 			s.declare(waybill.Flow{Ordered: true})
 			s.answer.Store(new(waybill.Permanent(errDown)))

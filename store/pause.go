@@ -31,8 +31,9 @@ func Paused(pauses []Pause, receiver *waybill.Receiver) bool {
 
 // Cause is why a worker paused a receiver. It is empty for a pause by an operator.
 const (
-	Throttled = "throttled"  // a receiver asked to be deferred
-	SlotsHeld = "slots_held" // the receiver held the slots of others
+	Throttled   = "throttled"   // a receiver asked to be deferred
+	SlotsHeld   = "slots_held"  // the receiver held the slots of others
+	Quarantined = "quarantined" // the receiver seems to crash its workers
 )
 
 // PauseRequest asks for a pause.

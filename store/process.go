@@ -95,6 +95,8 @@ type QueueState struct {
 
 	// Workers set only Down, Fallback, the fields from Fired to Server, and the following ones.
 
+	// Trials is set if the worker has the option Quarantine.
+	Trials *Trials `json:"trials,omitempty"`
 	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
 	Cancels bool `json:"cancels,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program.
@@ -114,6 +116,20 @@ type QueueState struct {
 	Keyless map[string]int `json:"keyless,omitempty" dashboard:"show"`
 	// Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.
 	Undeclared []string `json:"undeclared,omitempty" dashboard:"show"`
+}
+
+// Trials is plumbing for workers. If a worker crashes, it tells the others which work may have been the cause.
+type Trials struct {
+	Build    string     `json:"build" dashboard:"show"` // identifies the program and its receivers
+	Proven   []WorkKind `json:"proven,omitempty"`       // the worker has survived the start of these
+	Trying   WorkKind   `json:"trying,omitzero"`
+	Delivery int64      `json:"delivery,omitempty"` // that it is trying
+}
+
+// WorkKind is plumbing for workers. It is a receiver, or one task type in a queue of an Asynq Outbox.
+type WorkKind struct {
+	Receiver string `json:"receiver" dashboard:"show"`
+	TaskType string `json:"task_type,omitempty" dashboard:"show"`
 }
 
 // NewProcessID is plumbing for this module. It returns the id of a relay or worker: name, or host:pid if that is

@@ -161,7 +161,8 @@ func (o *Outbox) newLocalServer(config asynq.Config) (*localServer, error) {
 	}
 	tasks := executor.New(executor.Config{
 		Store: o.store, Lanes: lanes, Slots: config.Concurrency, Logger: o.log, Hooks: executor.Hooks(o.metrics.WorkerHooks()),
-		Policy: executor.Policy{Unlimited: true, LeavesEarly: true, TaskLanes: lanes},
+		Quarantine: o.quarantine,
+		Policy:     executor.Policy{Unlimited: true, LeavesEarly: true, TaskLanes: lanes},
 		// Runs that are cancelled earlier than Asynq gives them up are released at once.
 		Drain: config.ShutdownTimeout - min(time.Second, config.ShutdownTimeout/4),
 	})

@@ -69,6 +69,16 @@ groups:
           description: "{{ $value }} deliveries are waiting."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#no-relay-or-no-worker-runs
 
+      - alert: WaybillQuarantined
+        expr: max by (job, lane, receiver) (waybill_problems{kind="quarantined"})
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Deliveries to {{ $labels.receiver }} are quarantined, because they seem to crash their workers
+          description: "{{ $value }} deliveries are waiting. Deploy a fix, or roll back."
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#no-relay-or-no-worker-runs
+
       - alert: WaybillQueueDown
         expr: max by (job, lane) (waybill_problems{kind="queue_down"})
         for: 2m
@@ -189,7 +199,7 @@ groups:
       - alert: WaybillProblem
         expr: |
           max by (job, kind, lane, receiver) (waybill_problems{
-            kind!~"no_relay|no_worker|crashing|queue_down|late|slots_held|throttled|undeclared|failing|expiring|lease_too_short|old_relay|blocked|batch_blocked|unplanned|incoming_late|incoming_failed|schedule_failing|writes_refused|no_standby|row_security"})
+            kind!~"no_relay|no_worker|crashing|quarantined|queue_down|late|slots_held|throttled|undeclared|failing|expiring|lease_too_short|old_relay|blocked|batch_blocked|unplanned|incoming_late|incoming_failed|schedule_failing|writes_refused|no_standby|row_security"})
         for: 10m
         keep_firing_for: 5m
         labels: {severity: warning}

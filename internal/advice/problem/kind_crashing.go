@@ -7,6 +7,8 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -14,21 +16,22 @@ const Crashing Kind = "crashing"
 
 var crashingKind = definition{
 	Kind:    Crashing,
-	Meaning: "In the last 5 minutes, at least three workers have exited soon after starting.",
+	Meaning: "Within 20 minutes, at least three workers have exited soon after starting.",
+	Reads:   crashLoop,
 	Unless:  allWritesRefused,
 	Remedy: always("Roll back to the previous release, or give the workers more memory. To list the processes:",
 		command.Processes),
 	Buttons: showDeliveries,
 }
 
+var crashLoop = read.NewFact(read.CrashLoopOf)
+
 // crashing finds workers that end again and again soon after their start. Each of them
 // counts as running for half a minute, so there seem to be enough.
 func crashing(s *read.State, open []*read.Receiver) []Finding {
-	const atLeast = 3
-	ended := read.Where(s.Lost, func(p store.Process) bool {
-		return p.Kind == "worker" && p.SeenAt.Sub(p.StartedAt) < read.LateAfter && s.Age(p.SeenAt) < read.LateAfter
-	})
-	if len(ended) < atLeast {
+	loop := crashLoop.In(s)
+	ended := loop.Workers
+	if len(ended) == 0 {
 		return nil
 	}
 	waiting := read.Where(open, func(r *read.Receiver) bool {
@@ -36,7 +39,6 @@ func crashing(s *read.State, open []*read.Receiver) []Finding {
 		return slices.ContainsFunc(ended, servedIt) && s.WaitsFor(r, read.GraceTime)
 	})
 	_, deliveries, _ := wait(s, waiting...)
-	slices.SortFunc(ended, func(a, b store.Process) int { return a.SeenAt.Compare(b.SeenAt) })
 	first, last := ended[0], ended[len(ended)-1]
 	details := "Check their logs for the cause."
 	if holdLeases(s, ended) {
@@ -46,8 +48,65 @@ func crashing(s *read.State, open []*read.Receiver) []Finding {
 		Kind: Crashing, Explains: read.KeysOf(waiting), Since: first.SeenAt, Deliveries: deliveries,
 		What: fmt.Sprintf("workers keep crashing: %d have exited soon after starting since %s, most recently %s at %s",
 			len(ended), s.Clock(first.SeenAt), phrase.ProcessName(last.ID), s.Clock(last.SeenAt)),
-		Details: []string{details},
+		Details: []string{crashEvidence(loop.Suspects), details},
+		Remedy:  crashRemedy(loop.Suspects),
 	}}
+}
+
+// crashEvidence gives numbers instead of a verdict, because ties are common and an innocent long job can come first.
+func crashEvidence(suspects []*read.Suspect) string {
+	if len(suspects) == 0 {
+		return ""
+	}
+	var all []string
+	for _, s := range suspects {
+		all = append(all, fmt.Sprintf("%s (%d lost, %d finished)", workName(s.WorkKind), s.Lost, s.Finished))
+	}
+	text := "They were running " + phrase.List(all) + "."
+	if d, found := mostLost(suspects); found {
+		text += fmt.Sprintf(" Delivery %d has lost %d runs, more than any other.", d.ID, d.LostRuns)
+	}
+	return text + " Harmless work also loses its runs in a crash."
+}
+
+// mostLost returns the delivery that has lost more runs than any other, and at least three.
+func mostLost(suspects []*read.Suspect) (most store.Delivery, found bool) {
+	for _, s := range suspects {
+		for _, d := range s.Deliveries {
+			if d.LostRuns >= most.LostRuns {
+				most, found = d, d.LostRuns > most.LostRuns
+			}
+		}
+	}
+	return most, found && most.LostRuns >= store.AloneAfter
+}
+
+// crashRemedy only suggests a cancel if other deliveries of the same kind have finished.
+func crashRemedy(suspects []*read.Suspect) Remedy {
+	if len(suspects) == 0 {
+		return Remedy{}
+	}
+	const advice = "A rollback or more memory may help. If the logs point to %s, %s so that other work can go on:"
+	first := suspects[0]
+	if d, found := mostLost(suspects); found && d.ID == first.Deliveries[0].ID && first.Finished > 0 {
+		return Remedy{fmt.Sprintf(advice, fmt.Sprint("delivery ", d.ID), "cancel it"), command.Cancel(d.ID) + " --running"}
+	}
+	action, line := "pause it", "bridge pause --reason crashes"+command.ReceiverFlag(first.Receiver)
+	switch hasKey := func(d store.Delivery) bool { return d.Target != d.TaskType }; {
+	case first.TaskType == "":
+	case slices.ContainsFunc(first.Deliveries, hasKey): // a pause can only select a type through its target
+		action = "pause its whole queue"
+	default:
+		line += " --target " + escape.Shell(first.TaskType)
+	}
+	return Remedy{fmt.Sprintf(advice, workName(first.WorkKind), action), line}
+}
+
+func workName(kind store.WorkKind) string {
+	if kind.TaskType == "" {
+		return stored.ShownName(kind.Receiver)
+	}
+	return "task type " + phrase.Brief(kind.TaskType) + " in " + stored.ShownName(kind.Receiver)
 }
 
 // holdLeases reports whether runs of lost workers are still waiting for their leases. Relays usually end those early.

@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/store"
 )
 
 const LostRuns Kind = "lost_runs"
@@ -35,8 +36,9 @@ func lostRuns(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, r := range s.Receivers {
 		var ids, workers, explains []string
 		var since, restart time.Time
+		isPaused := r.IsPausedByOperator() || r.IsPausedFor(store.Quarantined)
 		for _, run := range slices.Backward(r.LostRuns) {
-			if run.LeaseEndsAt.After(s.At) && !r.IsPausedByOperator() && !r.IsPausedKey(run.Target) {
+			if run.LeaseEndsAt.After(s.At) && !isPaused && !r.IsPausedKey(run.Target) {
 				ids, workers = append(ids, fmt.Sprint(run.ID)), append(workers, phrase.ProcessName(run.ClaimedBy))
 				since, restart = clock.EarliestSet(since, run.TakenAt), clock.Latest(restart, run.LeaseEndsAt)
 				if slices.Contains(open, r) && s.IsOlder(run.DueAt, read.LateAfter) {

@@ -98,6 +98,8 @@ func (o *Overview) DescribePause(pause *store.Pause) (why, fix string) {
 	switch pause.Cause {
 	case store.Throttled:
 		return fmt.Sprintf("the destination asked Waybill to wait%s: %s", until, reason), o.ResumeCommand(*pause)
+	case store.Quarantined:
+		return fmt.Sprintf("%s is quarantined%s: %s", subject, until, reason), o.ResumeCommand(*pause)
 	case store.SlotsHeld:
 		return fmt.Sprintf("%s is paused%s, because it was occupying slots that other receivers need: %s",
 			subject, until, reason), command.Running

@@ -129,7 +129,10 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 // Action is a part of the record of an operator's action.
 type Action struct {
 	Action string
-	Filter struct{ Receiver, Status string }
+	Filter struct {
+		Receiver, Status string
+		IDs              []int64
+	}
 }
 
 // ChangedSince returns the receivers of the actions that match, and "" for an action that names none. The records also

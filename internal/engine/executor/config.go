@@ -20,6 +20,7 @@ type Config struct {
 	ID         string
 	Logger     *slog.Logger
 	Hooks      Hooks
+	Quarantine bool
 	Policy
 }
 

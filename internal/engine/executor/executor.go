@@ -22,6 +22,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/outage"
+	"github.com/waybill-go/waybill/internal/engine/quarantine"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -48,6 +49,7 @@ type Executor struct {
 	running     atomic.Int64  // receivers that have not returned
 	isolation   isolation
 	alone       alone
+	quarantine  *quarantine.Guard // nil without the option
 	cancels     *cancels
 	instantRun  atomic.Pointer[time.Time] // the end of the last run that was shorter than batchWait
 	taking      sync.Map                  // a channel for each delivery id, which is closed after its take
@@ -136,8 +138,8 @@ func (e *Executor) Run(ctx context.Context, consume func(context.Context) error)
 	defer close(e.ended)
 	defer e.shareConnections()()
 	defer e.outages.Start(ctx, e.config.Lanes)()
+	defer e.startHeartbeat(ctx)()
 	close(e.started)
-	defer heartbeat.Start(e.store, e.log, e.describe, &e.tally)()
 	defer e.cancels.start(e.runs)()
 	e.log.Info("worker started", "lanes", e.config.Lanes, "slots", e.config.Slots)
 	done := make(chan error, 1)
@@ -197,10 +199,17 @@ func (e *Executor) takeAndRun(
 			e.releaseTaken(slot, taken.Delivery, 0)
 			return taken, nil, nil
 		}
+		endTrial, delay := e.passQuarantine(taken.Delivery)
+		if delay > 0 {
+			leave()
+			e.releaseTaken(slot, taken.Delivery, delay)
+			return taken, nil, nil
+		}
 		if takes == e.takesAlone {
 			e.logIsolatedRun(slot, taken.Delivery)
 		}
 		r := e.run(ctx, taken, result{expires: expires, leaveConnection: leave}, job.Run)
+		endTrial(r.err == nil && !r.release)
 		leave()
 		e.recordRun(r.took)
 		recorded = e.ack(r)
@@ -218,6 +227,9 @@ func (e *Executor) describe() store.Process {
 		running = 0
 	}
 	reports := cmp.Or(e.reports.State(), &store.QueueState{})
+	if e.quarantine != nil {
+		reports.Trials = e.quarantine.Report()
+	}
 	reports.Isolated = e.isolation.report()
 	reports.Cancels = e.driver.CanInterrupt()
 	return store.Process{

@@ -42,6 +42,31 @@ const Alive = 3 * interval
 // stop deletes the row within a second. Call it after the last run, because a worker is
 // alive until then.
 func Start(st store.Store, log *slog.Logger, describe func() store.Process, tally *Tally) (stop func()) {
+	_, stop = StartRow(st, log, describe, tally)
+	return stop
+}
+
+// Row lets a process write its row before the next heartbeat is due.
+type Row struct{ writer *writer }
+
+// WriteSoon doesn't wait for the write.
+func (r Row) WriteSoon() { r.writer.added.Send() }
+
+// Write returns when the write has succeeded or failed, or when ctx ends.
+func (r Row) Write(ctx context.Context) {
+	done := make(chan struct{})
+	select {
+	case r.writer.awaited <- done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// StartRow is like Start, and also returns the row.
+func StartRow(st store.Store, log *slog.Logger, describe func() store.Process, tally *Tally) (row Row, stop func()) {
 	h := &heartbeat{
 		store: st, log: cmp.Or(log, slog.Default()), describe: describe, tally: tally,
 		same: store.Process{
@@ -55,7 +80,7 @@ func Start(st store.Store, log *slog.Logger, describe func() store.Process, tall
 	}
 	w, leave := writers.Join(st, func() *writer { return startWriter(st) })
 	w.add(h)
-	return sync.OnceFunc(func() {
+	return Row{w}, sync.OnceFunc(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		if leave() {
@@ -112,9 +137,10 @@ type writer struct {
 	store   store.Store
 	port    port.Port
 	stop    func()
-	added   clock.Signal  // of a heartbeat without a row, or with an urgent change
-	doubted clock.Signal  // after a change of session
-	writing chan struct{} // full while rows are written
+	added   clock.Signal       // of a heartbeat without a row, or with an urgent change
+	doubted clock.Signal       // after a change of session
+	awaited chan chan struct{} // each element is closed after a write
+	writing chan struct{}      // full while rows are written
 
 	mu         sync.Mutex
 	heartbeats []*heartbeat
@@ -134,7 +160,7 @@ var writers perstore.Values[*writer]
 func startWriter(st store.Store) *writer {
 	w := &writer{
 		store: st, port: port.Of(st), added: clock.NewSignal(), doubted: clock.NewSignal(),
-		writing: make(chan struct{}, 1),
+		awaited: make(chan chan struct{}), writing: make(chan struct{}, 1),
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -182,6 +208,10 @@ func (w *writer) run(ctx context.Context) {
 		case <-ticker.C:
 		case <-w.added:
 		case <-withdraw:
+		case done := <-w.awaited:
+			w.beat(ctx, false)
+			close(done)
+			continue
 		case <-w.doubted:
 			continue
 		}

@@ -89,7 +89,8 @@ type Pause struct {
 	By     string    `json:"by" dashboard:"show"`
 	Reason string    `json:"reason" dashboard:"show"`
 	Since  time.Time `json:"since"`
-	Until  time.Time `json:"until,omitzero"` // zero: until it is resumed
+	Until  time.Time `json:"until,omitzero"`                   // zero: until it is resumed
+	Cause  string    `json:"cause,omitempty" dashboard:"show"` // as in store.Pause
 }
 
 // Holds reports whether there is a pause that is not over.

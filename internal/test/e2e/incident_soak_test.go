@@ -201,6 +201,7 @@ func TestIncidentWorkersCrash(t *testing.T) {
 	i.follows(problem.Fix)
 	end()
 	i.up(i.start("bridge", "worker"))
+	i.types(strings.Replace(problem.Fix, "pause --reason crashes", "resume", 1))
 	i.recovers()
 }
 

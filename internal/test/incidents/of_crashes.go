@@ -1,10 +1,13 @@
 package incidents
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -21,7 +24,47 @@ func (s *Shop) loseRuns(messages []waybill.Message, runs int) []waybill.Message 
 	return messages
 }
 
+// crashThrice lets three workers start and end, the last of which does the work.
+func (s *Shop) crashThrice(work func()) {
+	s.relay.Queue.Keyed, s.worker.Queue = []string{s.Receiver}, &store.QueueState{Cancels: true}
+	successor := s.worker
+	stopWorker(s)
+	for pid := range 3 {
+		s.worker.ID = fmt.Sprintf("crashed:%d:cc", pid)
+		s.must(s.program.Heartbeat(s.t.Context(), s.worker))
+	}
+	work()
+	s.worker, s.running = successor, append(s.running, &s.worker)
+	s.delivered.Store(0)
+}
+
 var _ = register([]Incident{{
+	Kind: problem.Crashing, Cause: "one receiver",
+	begin:  fireAgo(time.Minute, func(s *Shop) { s.crashThrice(func() { s.take(s.claim(2)) }) }),
+	Advice: []Advice{{Command: "pause"}},
+}, {
+	Kind: problem.Crashing, Cause: "one delivery", Leaves: problem.LostRuns,
+	begin: fireAgo(time.Minute, func(s *Shop) {
+		s.crashThrice(func() {
+			s.take(s.loseRuns(s.claim(1), 2))
+			s.run(succeeded)
+		})
+	}),
+	Advice: []Advice{{Command: "cancel 1 --running"}},
+}, {
+	Kind: problem.Quarantined, Cause: "a receiver", setups: ordinary,
+	begin:  fireAgo(time.Minute, func(s *Shop) { s.pause(s.Receiver, store.Quarantined, time.Hour) }),
+	Advice: resumes(byStatus, showFirst),
+}, {
+	Kind: problem.Quarantined, Cause: "a task type", setups: outboxes, flow: &waybill.Flow{Ordered: true},
+	begin: fireAgo(time.Minute, func(s *Shop) {
+		hold := &flow.Pause{By: s.worker.ID, Reason: "a test", Since: s.now(), Until: s.now().Add(time.Hour), Cause: store.Quarantined}
+		setting := flow.Setting{Receiver: s.Receiver, Scope: flow.OneKey, Target: s.Key, Pause: hold}
+		s.must(flowrows.TableOf(s.program).SetLimit(s.t.Context(), setting))
+		s.claim(1)
+	}),
+	Advice: resumes(byStatus, showFirst),
+}, {
 	Kind: problem.Isolated, Cause: "three kills",
 	begin: fireAgo(time.Minute, func(s *Shop) {
 		messages := s.loseRuns(s.claim(1), store.AloneAfter)
