@@ -15,21 +15,39 @@ import (
 // With a time of 0, the slots are for the arrivals alone. At the confidence, these wait no longer than one average
 // run, or one second if runs are shorter.
 func Slots(load Load, within time.Duration) (int, error) {
+	return slotsFor(load, value{"within", within.Seconds(), 0}, func(other *Load) bool {
+		if within == 0 {
+			return other.slotWait(other.Drain, other.Confidence) <= max(1, float64(other.Workers)/other.Drain)
+		}
+		return other.latestEnd(other.lowDrain()) <= within.Seconds()
+	})
+}
+
+// SlotsForWait is like [Slots], but returns the slots with which deliveries start within a wait. It assumes that they
+// arrive independently of each other, so traffic with bursts needs more.
+func SlotsForWait(load Load, wait time.Duration) (int, error) {
+	return slotsFor(load, value{"wait", wait.Seconds(), 1e-9}, func(other *Load) bool {
+		_, long := other.arrivalWaits()
+		ahead := other.Confidence * float64(other.Backlog)
+		long = max(long, (ahead-float64(other.Workers))/other.lowDrain())
+		if other.RateLimit > 0 { // it lets the deliveries of one second start at once
+			long = max(long, ahead/other.RateLimit-1)
+		}
+		return long <= wait.Seconds()
+	})
+}
+
+func slotsFor(load Load, goal value, fits func(*Load) bool) (int, error) {
 	if load.Workers == 0 && load.Drain == 0 {
 		load.Workers = 1 // gives the drain of a slot
 	}
 	if err := load.complete(); err != nil && !errors.Is(err, ErrArrivals) { // more slots can keep up
 		return 0, err
 	}
-	if err := check(value{"within", within.Seconds(), 0}, value{"workers", float64(load.Workers), 1}); err != nil {
+	if err := check(goal, value{"workers", float64(load.Workers), 1}); err != nil {
 		return 0, err
 	}
-	return load.fewestWorkers(func(other *Load) bool {
-		if within == 0 {
-			return other.slotWait(other.Drain, other.Confidence) <= max(1, float64(other.Workers)/other.Drain)
-		}
-		return other.latestEnd(other.lowDrain()) <= within.Seconds()
-	}), nil
+	return load.fewestWorkers(fits), nil
 }
 
 func (l *Load) latestEnd(drain float64) float64 {

@@ -1,12 +1,12 @@
 package sizing
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/runtimes"
 )
 
 type state uint8
@@ -92,7 +92,7 @@ type engine struct {
 	looked    []waybill.Row // the rows of the last look; their memory is reused
 	workers   []worker
 	idle      []int32
-	runs      runs
+	runs      runtimes.Source
 	slowdown  float64
 	queueDown bool
 
@@ -109,7 +109,7 @@ func moment(at time.Duration) time.Time { return time.Unix(1_000_000_000, 0).Add
 
 func newEngine(s Simulation) *engine {
 	e := &engine{
-		Simulation: s, dueAt: s.dueTimes(), runs: newRuns(s.Seed, s.Run.Seconds(), s.CV), slowdown: 1,
+		Simulation: s, dueAt: s.dueTimes(), runs: runtimes.New(s.Seed, s.Run.Seconds(), s.CV), slowdown: 1,
 		relays: make([]relay, s.Relays), workers: make([]worker, s.Workers),
 	}
 	e.rows = make([]row, len(e.dueAt))
@@ -281,9 +281,8 @@ func (h *heap[T]) pop() T {
 
 // Each use of random numbers has its own source, so that the uses do not affect each other.
 const (
-	forArrivals = iota + 1
-	forRuns
-	forFaults
+	forArrivals = runtimes.Stream - 1
+	forFaults   = runtimes.Stream + 1
 )
 
 func random(seed, use uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, use)) }
@@ -306,28 +305,10 @@ func (s *Simulation) dueTimes() []time.Duration {
 	return times
 }
 
-// runs generates the durations of runs.
-type runs struct {
-	random     *rand.Rand
-	mean, cv   float64
-	mu, spread float64 // parameters of the lognormal distribution
-}
-
-func newRuns(seed uint64, mean, cv float64) runs {
-	variance := math.Log1p(cv * cv)
-	return runs{
-		random: random(seed, forRuns), mean: mean, cv: cv, mu: math.Log(mean) - variance/2, spread: math.Sqrt(variance),
+// runTime returns how long a row's run takes now.
+func (e *engine) runTime(row int32) time.Duration {
+	if e.RunTimes == nil {
+		return e.runs.Next(e.slowdown)
 	}
-}
-
-func (r runs) next(slowdown float64) time.Duration {
-	takes := r.mean
-	switch r.cv {
-	case 0:
-	case 1:
-		takes *= r.random.ExpFloat64()
-	default:
-		takes = math.Exp(r.mu + r.spread*r.random.NormFloat64())
-	}
-	return seconds(takes * slowdown)
+	return seconds(e.RunTimes[row].Seconds() * e.slowdown)
 }

@@ -48,7 +48,7 @@ func (e *engine) take(m message, id int) time.Duration {
 	e.workers[id].message = m
 	e.busy++
 	e.writes++
-	return max(1, e.runs.next(e.slowdown))
+	return max(1, e.runTime(m.row))
 }
 
 // free settles the worker's row and makes the worker idle.

@@ -191,19 +191,45 @@ func (o *Observed) busyPeriods(r Running) (joined []period) {
 	return joined
 }
 
-// arrivals returns the steady rate at which rows became due. It is the median of eleven
-// parts of the time, so that a burst does not count.
+// arrivals returns the steady rate at which rows became due. It is the median of eleven parts of the time, so that
+// one or two bursts don't count. Bursts that keep coming are the lane's traffic, however idle it is between them.
 func arrivals(attempts []store.Attempt, from, to time.Time) float64 {
 	const parts = 11
 	var counts [parts]int
-	length := to.Sub(from)
+	length, earlier := to.Sub(from), 0
 	for _, attempt := range attempts {
 		if at := attempt.DueAt.Sub(from); at > 0 && at <= length {
 			counts[min(parts-1, int(float64(at)/float64(length)*parts))]++
+		} else if at <= 0 && at > -length/parts {
+			earlier++ // the first burst is due before its first run ends
 		}
 	}
-	slices.Sort(counts[:])
-	return float64(counts[parts/2]) / (length.Seconds() / parts)
+	median := slices.Sorted(slices.Values(counts[:]))[parts/2]
+	counts[0] += earlier
+	if rows := withRecurringBursts(counts[:]); rows > 0 {
+		return float64(rows) / length.Seconds()
+	}
+	return float64(median) / (length.Seconds() / parts)
+}
+
+// withRecurringBursts returns the sum of counts that have at least three separate peaks, and otherwise 0. The largest
+// peak counts at most twice as much as the next, because it can still be an import.
+func withRecurringBursts(counts []int) (rows int) {
+	var peaks []int
+	quiet := 2*slices.Min(counts) + 1
+	for i, count := range counts {
+		rows += count
+		if count > quiet && (i == 0 || counts[i-1] <= quiet) {
+			peaks = append(peaks, count)
+		} else if count > quiet {
+			peaks[len(peaks)-1] += count
+		}
+	}
+	if len(peaks) < 3 {
+		return 0
+	}
+	slices.Sort(peaks)
+	return rows - max(0, peaks[len(peaks)-1]-2*peaks[len(peaks)-2])
 }
 
 // upTo returns the number of sorted times that are not after t.

@@ -146,3 +146,14 @@ func TestArrivals(t *testing.T) {
 	l.trickle(300, 5000, 0.01, 0) // after
 	wantNear(t, "arrivals", arrivals(l.Attempts, moment(100*time.Second), moment(200*time.Second)), 10, 0.02)
 }
+
+func TestRecurringBurstsAreTraffic(t *testing.T) {
+	t.Parallel()
+	for _, now := range []float64{74, 99, 124, 149, 499} {
+		l := newTestLane(now)
+		for at := 0.0; at < now; at += 25 {
+			l.burst(at, 100, 5, 0.5)
+		}
+		wantNear(t, "arrivals", Observe(l.Running).Arrivals, 4, 0.25)
+	}
+}

@@ -14,6 +14,7 @@ type Simulation struct {
 	Arrivals float64         // rows per second that become due later, until the faults and the backlog have ended
 	Steady   bool            // no rows are due at the start, all become due later
 	DueAt    []time.Duration // due time of each row; replaces the three fields above
+	RunTimes []time.Duration // of each row of a sorted DueAt, instead of random ones; may be nil
 
 	Workers   int
 	Run       time.Duration // average time of a run
@@ -186,6 +187,8 @@ func (s *Simulation) check() error {
 		rows += s.Arrivals * s.backlogEnds()
 	}
 	switch {
+	case s.RunTimes != nil && (len(s.RunTimes) != len(s.DueAt) || !slices.IsSorted(s.DueAt)):
+		return fmt.Errorf("%d run times: %w: they need as many due times, in order", len(s.RunTimes), ErrInvalid)
 	case s.Arrivals >= s.drain(1):
 		return ErrArrivals
 	case rows > mostRows:
