@@ -101,6 +101,11 @@ func Lines(in io.Reader, name string, limit int, each func(number int, line []by
 	})
 }
 
+// RawLines is Lines for tables. It keeps white space, which can separate columns, and bytes that are not UTF-8.
+func RawLines(in io.Reader, name string, limit int, each func(number int, line []byte) error) error {
+	return split(in, name, limit, each)
+}
+
 const bufferSize = 64 << 10
 
 // split calls each for the text before, between and after the line ends.

@@ -1,0 +1,71 @@
+package export
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// In these files, @ stands for a date, an hour and a minute.
+func read(text string, f Format) (string, error) {
+	jobs, err := Read(strings.NewReader(strings.ReplaceAll(text, "@", "2026-03-04 09:30")), "jobs.csv", f)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprint(jobs.Due, jobs.Runs), nil
+}
+
+const twoJobs = "[0s 2s] [1.5s 250ms]"
+
+func TestFormsOfAnExport(t *testing.T) {
+	t.Parallel()
+	for name, text := range map[string]string{
+		"unsorted":     "enqueued_at,duration_seconds\n@:02,0.25\n@:00,1.5\n",
+		"no header":    "@:00,1.5\n@:02,0.25\n",
+		"with JSON":    "\"{a;b}\",\"x;1\",@:00,1.5s\n\"{a;b}\",\"x;1\",@:02,250ms\n",
+		"only numbers": "10,1.5\n12,0.25\n",
+		"psql":         "id,args,created_at,finalized_at,duration\n1,\"{\"\"a\"\":\n1;2,3}\",@:00+00,@:09+00,00:00:01.5\n2,,@:02+00,,00:00:00.25\n",
+		"psql's table": " created_at | run_ms\n---+---\n @:00+01 |  1500\n @:02+01 |   250\n(2 rows)\n",
+		"mysql":        "note\tenqueuedAt\tdurationMillis\n\t@:00.000000\t1500\na,b\t@:02.000000\t250\nx\tNULL\tNULL\n",
+		"sqlite3":      "1772616600000|1.5\n1772616602000|0.25\n",
+		"spreadsheet":  "\ufeffsep=;\r\nJobs;;\r\n;;\r\nZeit;Duration (s);Gr\xf6\xdfe\r\n24.03.2026 09:30:00;1,5;1\r\n24.03.2026 09:30:02;0,25;2\r\nTotal;1,75;3",
+		"month first":  "time,took\n3/12/26 11:59:59 PM,1.5s\n3/13/26 12:00:01 AM,250ms\n",
+	} {
+		if got, err := read(text, Format{}); got != twoJobs {
+			t.Errorf("%s: %s, %v", name, got, err)
+		}
+	}
+}
+
+func TestAFlagSettlesEachAmbiguity(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		text, flag string
+		format     Format
+	}{
+		{"created_at,scheduled_at,run_s\n@,@:00,1.5\n@,@:02,.25", "--time-column", Format{TimeColumn: "scheduled_at"}},
+		{"at,run_s,latency_s\n@:00,1.5,7\n@:02,.25,7", "--run-column", Format{RunColumn: "2"}},
+		{"at,duration\n@:00,1500\n@:02,250", "--run-unit", Format{RunUnit: "ms"}},
+		{"@:00;6\n@:02;1", "--run-unit", Format{RunUnit: "250ms"}},
+		{"timestamp,run_s\n0,1.5\n2000,.25", "--time-unit", Format{TimeUnit: "ms"}},
+		{"46085.500000000000,1.5\n46085.500023148148,.25", "--time-unit", Format{TimeUnit: "d"}},
+		{"3/4/2026 23:59:59,1.5\n4/4/2026 00:00:01,.25", "--date-order", Format{DateOrder: "dmy"}},
+		{"at;run_ms\n@:00;1.500\n@:02;250", "--decimal", Format{Decimal: "comma"}},
+	} {
+		if got, err := read(c.text, Format{}); err == nil || !strings.Contains(err.Error(), c.flag) {
+			t.Errorf("%q: %s, %v; want an error that names %s", c.text, got, err, c.flag)
+		}
+		if got, err := read(c.text, c.format); got != twoJobs {
+			t.Errorf("%q with %s: %s, %v", c.text, c.flag, got, err)
+		}
+	}
+}
+
+func TestAMistakeNamesItsLine(t *testing.T) {
+	t.Parallel()
+	for _, row := range []string{"soon,1", "@,-1", "@,1,5", "@,Inf", "@,\"1", "0001-01-01 00:00:00,1"} {
+		if _, err := read("at,run_s\n@,1\n@,1\n"+row, Format{}); err == nil || !strings.HasPrefix(err.Error(), "jobs.csv:4: ") {
+			t.Errorf("%s: %v", row, err)
+		}
+	}
+}
