@@ -49,6 +49,12 @@ SELECT id, CASE WHEN size <= 16000 OR sum(size) OVER (ORDER BY size, id) - size 
 
 	workerRuns: workerRunsSQL(`waybill_history`),
 
+	work: workSQL(dialect{
+		history: `waybill_history FORCE INDEX (PRIMARY)`,
+		due:     `waybill_delivery FORCE INDEX (by_due)`, claimed: `waybill_delivery FORCE INDEX (by_due)`,
+		now: `@now`, nextAttempt: stored.MicrosNextAttempt, inIDs: ` IN (@ids)`,
+	}, ` IN (@receivers)`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill_delivery FORCE INDEX (PRIMARY)`, history: `waybill_history`,
 		due:      `waybill_delivery FORCE INDEX (by_due)`,

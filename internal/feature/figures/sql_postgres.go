@@ -52,6 +52,11 @@ SELECT retried_at FROM waybill.history WHERE delivery_id = @delivery::bigint AND
 
 	workerRuns: workerRunsSQL(`waybill.history`),
 
+	work: workSQL(dialect{
+		history: `waybill.history`, due: `waybill.delivery`, claimed: `waybill.delivery`,
+		now: `now()`, nextAttempt: stored.PostgresNextAttempt, inIDs: ` = ANY(@ids::bigint[])`,
+	}, ` = ANY(@receivers::text[])`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill.delivery`, due: `waybill.delivery`, claimed: `waybill.delivery`, history: `waybill.history`,
 		retrying: `waybill.delivery` + whereRetrying, failed: `waybill.history` + whereFailed,

@@ -54,6 +54,13 @@ SELECT id, octet_length(payload) AS size FROM waybill_event WHERE id IN (SELECT 
 
 	workerRuns: workerRunsSQL(`waybill_history`),
 
+	work: workSQL(dialect{
+		history: `waybill_history`,
+		due:     `waybill_delivery INDEXED BY waybill_delivery_due`,
+		claimed: `waybill_delivery INDEXED BY waybill_delivery_claimed`,
+		now:     `@now`, nextAttempt: stored.MicrosNextAttempt, inIDs: ` IN (SELECT value FROM json_each(@ids))`,
+	}, ` IN (SELECT value FROM json_each(@receivers))`),
+
 	estimate: estimateSQL(dialect{
 		delivery: `waybill_delivery`, history: `waybill_history`,
 		due:      `waybill_delivery INDEXED BY waybill_delivery_due`,

@@ -36,6 +36,7 @@ type statements struct {
 	retryTimes    string
 	payloadStarts string
 	runs          runStatements
+	work          workStatements
 	estimate      estimateStatements
 }
 

@@ -1,0 +1,147 @@
+// Package traffic replays recorded traffic, to find out how long it would have waited with any number of slots.
+//
+// The simulator of package sizing could do that too, but it also plays the relays and the leases, which is too slow for
+// a search through dozens of slot counts. So a replay only has what decides the wait: a first-in, first-out queue, with
+// the workers' own rules from packages limit and share. A test keeps the two in agreement.
+//
+// All times are in seconds, and count from Trace.Start.
+package traffic
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/storage/flow"
+)
+
+// Trace is the traffic of a lane or a file. It doesn't change once it has been read.
+type Trace struct {
+	Start     time.Time // zero if a file only has relative times
+	Length    float64
+	Jobs      []Job
+	Receivers []Receiver
+	Periods   []Period // that the jobs are from
+
+	// Minutes is set if there was too much traffic to read it all. It has the runs that became due in each minute.
+	Minutes []float64
+
+	Lane          string    // empty for a file
+	SharesWorkers bool      // with other lanes
+	SlotsSince    time.Time // when the lane's newest worker started
+	Notes         []string  // on how a file was read
+}
+
+// Period is a part of a trace.
+type Period struct{ From, To float64 }
+
+// Receiver has today's order and limits of a receiver.
+type Receiver struct {
+	Name  string
+	Rules flow.Rules
+}
+
+// Job is one use of a slot.
+type Job struct {
+	Due, Run float64
+	Waited   float64 // in reality, until it started or expired, or until now
+	Receiver int32   // index in Trace.Receivers
+	Key      int32   // 0 is none; two receivers never share a number
+	Kind     Kind
+	Guessed  bool // the run time is borrowed from another job
+
+	ready float64 // when order and limits let it start
+}
+
+// Kind says what has become of a job.
+type Kind uint8
+
+const (
+	Started Kind = iota // a delivery's first run
+	Waiting
+	Expired
+	Retry   // any later run, also after a deferral
+	Earlier // it became due before its period
+)
+
+// counts reports whether the job's wait is part of the result. The other jobs only occupy slots.
+func (j *Job) counts() bool { return j.Kind < Retry }
+
+// Count returns the number of jobs of a kind.
+func (t *Trace) Count(kind Kind) (n int) {
+	for i := range t.Jobs {
+		if t.Jobs[i].Kind == kind {
+			n++
+		}
+	}
+	return n
+}
+
+// At converts seconds to a time.
+func (t *Trace) At(seconds float64) time.Time {
+	return t.Start.Add(time.Duration(seconds * float64(time.Second))).Round(time.Microsecond)
+}
+
+// guessRuns gives each Guessed job one of its receiver's known run times, newest first, unless it has already run for
+// longer. It returns how many run times are known.
+func (t *Trace) guessRuns() int {
+	var all []float64
+	own := make([][]float64, len(t.Receivers))
+	for _, job := range t.Jobs {
+		if !job.Guessed {
+			all, own[job.Receiver] = append(all, job.Run), append(own[job.Receiver], job.Run)
+		}
+	}
+	used := make([]int, len(t.Receivers))
+	for i := range t.Jobs {
+		if job := &t.Jobs[i]; job.Guessed && len(all) > 0 {
+			known := own[job.Receiver]
+			if len(known) == 0 {
+				known = all
+			}
+			job.Run = max(job.Run, known[len(known)-1-used[job.Receiver]%len(known)])
+			used[job.Receiver]++
+		}
+	}
+	return len(all)
+}
+
+// trimAcks corrects short runs. The history ends a run when its outcome reaches the database, but the slot was free a few
+// milliseconds earlier. During a backlog, that shows as a run that starts before its predecessor has ended.
+func (t *Trace) trimAcks(slots int) {
+	const backlogged, plausible = 0.1, 0.05 // a larger overlap means that there used to be more slots
+	var ran []*Job
+	var ends []float64
+	for i := range t.Jobs {
+		if job := &t.Jobs[i]; !job.Guessed {
+			ran, ends = append(ran, job), append(ends, job.Due+job.Waited+job.Run)
+		}
+	}
+	slices.Sort(ends)
+	slices.SortFunc(ran, func(a, b *Job) int { return cmp.Compare(a.Due+a.Waited, b.Due+b.Waited) })
+	var overlaps []float64
+	for i := slots; slots > 0 && i < len(ran); i++ {
+		if ran[i].Waited > backlogged {
+			overlaps = append(overlaps, ends[i-slots]-ran[i].Due-ran[i].Waited)
+		}
+	}
+	if overlap := sum(overlaps) / float64(len(overlaps)); len(overlaps) >= fewestRuns && overlap > 0 && overlap < plausible {
+		for _, job := range ran {
+			job.Run = max(job.Run-overlap, job.Run/4)
+		}
+	}
+}
+
+// takeTime is how long a slot is idle while its worker takes a delivery.
+const takeTime = 2 * time.Millisecond
+
+// FromTimes returns the trace of another system's jobs. It needs at least one, and a run time for each.
+func FromTimes(start time.Time, due, runs []time.Duration) *Trace {
+	t := &Trace{Start: start, Jobs: make([]Job, len(due)), Receivers: make([]Receiver, 1)}
+	for i := range due {
+		t.Jobs[i] = Job{Due: due[i].Seconds(), Run: runs[i].Seconds() + takeTime.Seconds()}
+		t.Length = max(t.Length, t.Jobs[i].Due)
+	}
+	t.Periods = []Period{{0, t.Length}}
+	return t
+}
