@@ -22,6 +22,7 @@ import (
 	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/declare"
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/export"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/spellings"
@@ -82,7 +83,7 @@ func spellFlag(t *testing.T, name string, flag *pflag.Flag, set func(string) err
 		spell(t, name, spellings.Durations, read)
 	case strings.Contains(kind, "int"), is("limit", "batch-size", "prune-batch-size", "burst", "concurrency"):
 		spell(t, name, spellings.Counts, read)
-	case is("slowdown"):
+	case is("slowdown", "growth"):
 		spell(t, name, spellings.Shares, read, "99%", "99.9 %")
 	case kind == "float64":
 		spell(t, name, spellings.Shares, read)
@@ -101,7 +102,13 @@ func TestSpellingsInFlags(t *testing.T) {
 		spellFlag(t, cmd.CommandPath()+" --"+flag.Name, flag, flag.Value.Set)
 	})
 	spell(t, "--stale-cost", spellings.Durations, func(text string) (any, error) { return parseStaleCost(text) })
-	spell(t, "--arrivals-from", spellings.Times, func(text string) (any, error) { return parseMoment(text) }, "1772616600")
+	spell(t, "--arrivals-from", spellings.Times, func(text string) (any, error) {
+		jobs, err := export.Read(strings.NewReader(text), "file", export.Format{})
+		if err != nil {
+			return nil, err
+		}
+		return jobs.Start, nil
+	}, "1772616600")
 }
 
 func TestSpellingsInVariables(t *testing.T) {

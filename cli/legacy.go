@@ -172,7 +172,10 @@ func (f *simulateFlags) applyOldFlags(flags *pflag.FlagSet) error {
 
 // asksForBatch reports whether size has only a lease and a run.
 func asksForBatch(flags *pflag.FlagSet) bool {
-	others := []string{"backlog", "arrivals", "rate", "rate-limit", "slots", "within", "live", "table", "plot", "check"}
+	others := []string{
+		"backlog", "arrivals", "rate", "rate-limit", "slots", "within", "live", "table", "plot", "check",
+		"wait", "arrivals-from",
+	}
 	return flags.Changed("lease") && flags.Changed("run") && !slices.ContainsFunc(others, flags.Changed)
 }
 

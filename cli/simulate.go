@@ -14,7 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/advice/export"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
@@ -28,6 +28,8 @@ type simulateFlags struct {
 	fault        sizing.Fault
 	staleCost    string
 	arrivalsFrom string
+	format       export.Format
+	notes        []string // on how the file was read
 	lane         string
 	plot         string
 	newest       int // rows to read from the store
@@ -54,7 +56,7 @@ Pick one of these scenarios, and use the other flags to change its numbers:
 
 With --arrivals, new deliveries keep arriving until the failure is over and its backlog is
 gone. To replay real traffic instead, pass --arrivals-from store for the newest deliveries of
---lane, or pass a file with one time or number of seconds per line.
+--lane, or pass a CSV file with a column of times and, optionally, one of run times.
 
 The exit status is 0 if every delivery finished, 5 if the backlog never clears, and 6 if the
 simulation ran out of steps.`,
@@ -83,6 +85,7 @@ simulation ran out of steps.`,
 	flags.Float64Var(&f.fault.Slowdown, "slowdown", 0, "how many `times` longer runs take during the failure")
 	flags.StringVar(&f.arrivalsFrom, "arrivals-from", "", "`file` with arrival times, - for standard input, or store")
 	flags.StringVar(&f.lane, "lane", waybill.DefaultLane, "`lane` for --arrivals-from store")
+	addFormatFlags(flags, &f.format)
 	flags.Uint64Var(&s.Seed, "seed", 0, "random seed")
 	flags.StringVar(&f.plot, "plot", "", "write a chart with and without the window to this SVG `file`")
 	return cmd
@@ -97,9 +100,9 @@ func (a *app) simulate(cmd *cobra.Command, f *simulateFlags) error {
 	a.unusedIf(f.simulation.NoWindow && f.plot == "", cmd, "there is no window", "max-wait")
 	a.unusedIf(f.arrivalsFrom != "", cmd, "--arrivals-from supplies the deliveries", "backlog", "arrivals")
 	a.unusedIf(f.arrivalsFrom != "store", cmd, "it needs --arrivals-from store", "newest")
+	a.unusedIf(f.arrivalsFrom == "" || f.arrivalsFrom == "store", cmd, "it needs a file in --arrivals-from", formatFlags...)
 	if f.arrivalsFrom != "" {
-		var err error
-		if f.simulation.DueAt, err = a.arrivals(cmd, f); err != nil {
+		if err := a.readArrivals(cmd, f); err != nil {
 			return err
 		}
 	}
@@ -248,69 +251,43 @@ func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
 		lines.add("all of them finished after", advice.Short(result.Recovery))
 	}
 	lines.print(out)
+	if f.notes != nil {
+		fmt.Fprintf(out, "\n%s\n", strings.Join(f.notes, " "))
+	}
 }
 
 // storedRows is the largest number of rows that a simulation reads from the store.
 const storedRows = 100_000
 
-// arrivals returns the time between the first row and each row.
-func (a *app) arrivals(cmd *cobra.Command, f *simulateFlags) (arrivals []time.Duration, err error) {
-	if f.arrivalsFrom == "store" {
-		err = a.withStore(cmd, func(st store.Store) error {
-			if err := a.checkLanes([]string{f.lane}); err != nil {
-				return err
-			}
-			times, err := ops.DueTimes(cmd.Context(), st, f.lane, f.newest)
-			for _, at := range times {
-				arrivals = append(arrivals, at.Sub(times[0]))
-			}
+// readArrivals sets the simulation's due times, and its run times if a file has them.
+func (a *app) readArrivals(cmd *cobra.Command, f *simulateFlags) error {
+	s := &f.simulation
+	if f.arrivalsFrom != "store" {
+		jobs, err := a.readExport(cmd, f.arrivalsFrom, f.format)
+		if err != nil {
 			return err
-		})
-	} else {
-		arrivals, err = readArrivals(cmd.InOrStdin(), f.arrivalsFrom)
-	}
-	if err == nil && len(arrivals) == 0 {
-		err = fmt.Errorf("--arrivals-from %s is empty: "+
-			"use a lane with events, or a file with one time or number of seconds per line", f.arrivalsFrom)
-	}
-	return arrivals, err
-}
-
-// maxArrivals is the largest number of rows that a simulation accepts.
-const maxArrivals = 2_000_000
-
-// readArrivals reads one time or number of seconds per line. The lines are sorted.
-func readArrivals(stdin io.Reader, path string) (arrivals []time.Duration, err error) {
-	var first, last time.Time
-	err = readLines(stdin, path, func(line []byte) error {
-		if len(arrivals) == maxArrivals {
-			return fmt.Errorf("a simulation has at most %s deliveries: use a part of the file", words.Grouped(maxArrivals))
 		}
-		at, err := parseMoment(string(line))
-		if len(arrivals) == 0 {
-			first = at
-		} else if err == nil && at.Before(last) {
-			err = errors.New("the time is earlier than in the line above: sort the file")
+		s.DueAt, s.RunTimes, f.notes = jobs.Due, jobs.Runs, jobs.Notes
+		if jobs.Runs != nil {
+			total := 0.0
+			for _, run := range jobs.Runs {
+				total += float64(run)
+			}
+			s.Run = max(1, time.Duration(total/float64(len(jobs.Runs))))
 		}
-		arrivals = append(arrivals, at.Sub(first))
-		last = at
+		return nil
+	}
+	return a.withStore(cmd, func(st store.Store) error {
+		if err := a.checkLanes([]string{f.lane}); err != nil {
+			return err
+		}
+		times, err := ops.DueTimes(cmd.Context(), st, f.lane, f.newest)
+		if err == nil && len(times) == 0 {
+			return errors.New("--arrivals-from store is empty: use a lane with events, or a file")
+		}
+		for _, at := range times {
+			s.DueAt = append(s.DueAt, at.Sub(times[0]))
+		}
 		return err
 	})
-	return arrivals, err
-}
-
-func parseMoment(text string) (time.Time, error) {
-	seconds, err := parse.Float(text)
-	if err != nil {
-		at, err := parse.Time(parse.Unquote(text))
-		if err != nil {
-			return at, fmt.Errorf("%.60s is not a time or a number of seconds: %w", printable(text), err)
-		}
-		return at, nil
-	}
-	if strings.Contains(text, ",") || seconds < 0 || seconds >= 1e12 { // 1,250 is more likely a fraction or two columns
-		return time.Time{}, fmt.Errorf("%s is not a time like 2026-01-31T12:00:00Z or a number of seconds", printable(text))
-	}
-	whole := int64(seconds)
-	return time.Unix(whole, int64((seconds-float64(whole))*1e9)), nil
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/export"
+	"github.com/waybill-go/waybill/internal/advice/traffic"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -40,6 +42,13 @@ type sizeFlags struct {
 	check     bool
 	table     bool
 	plot      string
+	file      string
+	format    export.Format
+	since     time.Time
+	growth    float64
+
+	trace   *traffic.Trace // nil if the answer is based on averages
+	running advice.Workers // as measured
 }
 
 func (a *app) sizeCommand() *cobra.Command {
@@ -48,20 +57,26 @@ func (a *app) sizeCommand() *cobra.Command {
 		Use:   "size",
 		Short: "Calculate how many slots and how long a lease a load needs",
 		Long: `Calculate how many worker slots a load needs, how long deliveries wait, and when a backlog
-will be gone. Recommendations keep 10% of the slots in reserve, in case runs get slower.
+will be gone.
 
-Pass the average run time as --run. Then add --arrivals for steady traffic, or --backlog and
---within for a deadline. With --live, Waybill measures a running lane instead, and also
-recommends a Lease and a Timeout for each receiver. Any flags override the measured values.
+The best answer comes from replaying your real traffic, with the --wait that you can accept.
+--live replays a lane's history, and also recommends a Lease and a Timeout for each receiver.
+--arrivals-from replays a CSV file with columns such as enqueued_at and duration_seconds.
+
+To plan from averages instead, pass the run time as --run. Then add --arrivals for steady
+traffic, or --backlog and --within for a deadline. These answers keep 10% of the slots in
+reserve, in case runs get slower. With --live, the values that you leave out are measured.
 
 The default queue lease is long enough for any backlog, because relays leave the backlog in
 the database. You only have to size it if you run relays with --no-window.
 
 With --check, the exit status is 0 if the slots and the queue lease are enough, 4 if less
 than 20% of the lease is left, 5 if the lease is too short or there are fewer slots than
-recommended for --within, and 6 if there is no result. It checks --lease as if relays ran
-with --no-window, unless you add --live to check them as they actually run.`,
-		Example: `  bridge size --arrivals 50/s --run 1s
+recommended for --wait or --within, and 6 if there is no reliable result. It checks --lease
+as if relays ran with --no-window, unless you add --live to check them as they actually run.`,
+		Example: `  bridge size --live --lane mail --wait 5s --since 2d --growth 1.5
+  bridge size --arrivals-from jobs.csv --wait 30s --slots 10
+  bridge size --arrivals 50/s --run 1s
   bridge size --backlog 200000 --arrivals 20/s --p50 1s --p99 20s --within 6h
   bridge size --backlog 100000 --run 300ms --rate-limit 20/s --within 1h
   bridge size --outage 1h --arrivals 20/s --run 500ms --slots 20 --plot outage.svg
@@ -91,11 +106,17 @@ with --no-window, unless you add --live to check them as they actually run.`,
 	flags.BoolVar(&f.NoWindow, "no-window", false, "also calculate the queue lease for relays with --no-window")
 	flags.BoolVar(&f.table, "table", false, "compare several queue leases for --no-window")
 	flags.StringVar(&f.plot, "plot", "", "write the answer and its charts to this SVG `file`")
-	groupFlags(cmd, "The load", "arrivals", "backlog", "outage", "live", "lane")
+	flags.DurationVar(&f.Wait, "wait", 0, "acceptable p99 wait (default 5s in a replay)")
+	flags.Func("since", "replay the lane since this `time` (default 7d)", sinceTime(&f.since))
+	flags.Float64Var(&f.growth, "growth", 1, "`factor` that multiplies the traffic")
+	flags.StringVar(&f.file, "arrivals-from", "", "CSV `file` to replay, or - for standard input")
+	addFormatFlags(flags, &f.format)
+	groupFlags(cmd, "The load", "live", "lane", "since", "arrivals-from", "arrivals", "growth", "backlog", "outage")
 	groupFlags(cmd, "The run time", "run", "cv", "p50", "p99")
-	groupFlags(cmd, "The goal", "within", "confidence")
+	groupFlags(cmd, "The goal", "wait", "within", "confidence")
 	groupFlags(cmd, "The workers", "slots", "processes", "receiver-count", "rate-limit", "rate")
 	groupFlags(cmd, "The queue lease without a window", "no-window", "lease", "stale-cost", "table")
+	groupFlags(cmd, "If the file is ambiguous", formatFlags...)
 	groupFlags(cmd, "The result", "plot", "check")
 	return cmd
 }
@@ -106,8 +127,15 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 		return sizeBatch(cmd, f.Load)
 	}
 	f.plot = legacy.PlotPath(a.log, f.plot)
-	if err := cmp.Or(checkWorkerFlags(cmd.Flags()), f.complete(cmd.Flags())); err != nil {
+	if err := cmp.Or(checkWorkerFlags(cmd.Flags()), f.checkTraffic(cmd.Flags()), f.complete(cmd.Flags())); err != nil {
 		return err
+	}
+	a.unusedIf(f.file == "", cmd, "it needs --arrivals-from", formatFlags...)
+	a.unusedIf(f.file == "" && !f.live && f.Load.Arrivals == 0, cmd, "it only multiplies arrivals", "growth")
+	if f.file != "" {
+		if err := a.readFile(cmd, f); err != nil {
+			return err
+		}
 	}
 	if f.live {
 		if err := a.withStore(cmd, func(st store.Store) error { return a.measure(cmd, st, f) }); err != nil {
@@ -116,7 +144,7 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	}
 	// These flags ask about the lease without a window too.
 	f.NoWindow = f.NoWindow || f.table || ((f.check || f.plot != "") && !f.live && f.Load.Lease > 0)
-	report, err := advice.New(f.Question)
+	report, err := f.answer(cmd.Flags())
 	if err != nil {
 		if f.live && f.Live.Limits != "" { // they can be the reason for too few runs
 			a.report(cmd.ErrOrStderr(), f.Live.Limits)
@@ -133,17 +161,24 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 			return err
 		}
 	}
-	err = printAs(cmd, legacy.SizeJSON(cmd.Flags(), report), func(out io.Writer) { f.print(out, report) })
+	err = printAs(cmd, f.asJSON(cmd.Flags(), report), func(out io.Writer) { f.print(out, report) })
 	switch {
 	case err != nil:
 		return err
 	case f.check:
 		_, status := checkOf(report)
 		return status
-	case report.Endless() && !f.live && f.Within == 0:
+	case report.Endless() && !f.live && f.Within == 0 && f.Wait == 0:
 		return errors.New("the backlog never clears, because deliveries arrive at least as fast as workers finish them")
 	}
 	return nil
+}
+
+func (f *sizeFlags) asJSON(flags *pflag.FlagSet, r *advice.Report) any {
+	if f.file != "" {
+		return fileJSON{r.Slots, r.WaitGoal, r.UsualWait, r.LongWait, r.Replay, f.trace.Notes}
+	}
+	return legacy.SizeJSON(flags, r)
 }
 
 // addWorkerFlags adds the flags that size and simulate share.
@@ -178,18 +213,22 @@ func (f *sizeFlags) complete(flags *pflag.FlagSet) (err error) {
 	hasRun := f.Load.Run != 0 || f.P50 != 0
 	steady := f.Load.Backlog == 0 && f.Outage == 0 && f.Load.Arrivals != 0
 	switch {
+	case f.file != "":
 	case !f.live && !given("backlog") && !given("arrivals"):
-		return usagef("--backlog is missing: pass the largest backlog that you expect, or --arrivals")
+		return usagef("--backlog is missing: pass the largest backlog that you expect, or --arrivals, " +
+			"or replay real traffic with --live or --arrivals-from")
 	case given("within") && f.Within <= 0:
 		return usagef("--within %s: use a time above 0, such as 30m", f.Within)
 	case !f.live && given("within") && !hasRun && !(given("rate") && given("slots")):
 		return usagef("--within needs --run, the average run time")
+	case !f.live && given("wait") && !hasRun && !(given("rate") && given("slots")):
+		return usagef("--wait needs --run, the average run time")
 	case !f.live && !given("rate") && !hasRun:
 		return usagef("--run is missing: pass the average run time, or --p50 and --p99")
-	case !f.live && !steady && !slices.ContainsFunc([]string{"within", "slots", "rate", "rate-limit"}, given):
+	case !f.live && !steady && !slices.ContainsFunc([]string{"within", "wait", "slots", "rate", "rate-limit"}, given):
 		return usagef("a backlog needs --within or --slots: pass your deadline, or the slots that you have")
-	case f.check && !f.live && !given("lease") && !given("within"):
-		return usagef("--check needs --lease or --within")
+	case f.check && !f.live && !given("lease") && !given("within") && !given("wait"):
+		return usagef("--check needs --lease, --within or --wait")
 	case given("lane") && !f.live:
 		return usagef("--lane needs --live")
 	}
@@ -243,6 +282,8 @@ func (f *sizeFlags) noAnswer(cmd *cobra.Command, err error) error {
 // checkOf returns why --check fails, and its exit status.
 func checkOf(r *advice.Report) (reason string, status error) {
 	switch {
+	case advice.Inconclusive(r):
+		return "the replay doesn't match the measured wait", exitUnknown
 	case r.TooFewSlots():
 		return advice.Shortfall(r), exitTooShort
 	case r.Verdict == advice.TooShort:
@@ -265,7 +306,9 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) error {
 	}
 	q := advice.Measured(f.lane, running, st.Info().Registry)
 	q.Load.StaleCost = f.Load.StaleCost
+	since := f.since
 	keepGiven(cmd, func() { f.Question = q })
+	f.since, f.running = since, q.Workers // keepGiven can't restore a flag that is a function
 	given := cmd.Flags().Changed
 	changesRate := slices.ContainsFunc([]string{"slots", "run", "p50", "receiver-count", "processes"}, given)
 	if given("rate") || (changesRate && f.Load.Workers > 0) { // the rate is not the measured one
@@ -274,7 +317,7 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) error {
 			f.Load.Drain = 0
 		}
 	}
-	return nil
+	return a.readLane(cmd, st, f)
 }
 
 func (f *sizeFlags) print(out io.Writer, r *advice.Report) {

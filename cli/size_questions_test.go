@@ -30,7 +30,7 @@ func TestPlannersQuestions(t *testing.T) {
 			// (200,000 ÷ 21,600 + 20) ÷ 0.9 = 32.5. The end is after 200,000 ÷ 13, and the wait is 200,000 ÷ 33.
 			{
 				"--backlog 200000 --arrivals 20 --run 1s --within 6h", "Use 33 slots to finish within 6h.",
-				[]string{"in about 4h16m", "up to 1h41m", "own lane"},
+				[]string{"in about 4h15m", "up to 1h41m", "own lane"},
 			},
 
 			// The average is 1.19 s, and 100,000 × 1.19 ÷ 3,600 ÷ 0.9 = 36.7. A lognormal time has the average 2.29 s.
@@ -46,24 +46,24 @@ func TestPlannersQuestions(t *testing.T) {
 			// 100,000 ÷ 3,600 = 27.8, and 100,000 ÷ 20 = 1h23m20s. The rates need 28 × 0.3 ÷ 0.9 and 20 × 0.3 ÷ 0.9 slots.
 			{
 				"--backlog 100000 --run 300ms --rate-limit 20/s --within 1h",
-				"20/s is too slow to finish within 1h. You need 28/s and 10 slots.", []string{"1h23m2", "more than 7 slots won't help"},
+				"20/s is too slow to finish within 1h. You need 28/s and 10 slots.", []string{"1h23m", "more than 7 slots won't help"},
 			},
 			{"--backlog 100000 --run 300ms --rate 20/s --within 1h", "20/s is too slow to finish within 1h. You need 28/s", nil},
 			{"--backlog 100000 --run 300ms --rate 20/s --slots 50 --within 1h", "20/s is too slow to finish within 1h. You need 28/s", nil},
-			{"--backlog 100000 --run 300ms --rate-limit 28/s --within 1h", "Use 10 slots to finish within 1h.", []string{"59m3"}},
-			{"--backlog 100000 --run 300ms --rate-limit 20/s", "100,000 deliveries finish in about 1h23m2", []string{"7 slots"}},
-			{"--backlog 100000 --run 300ms --rate-limit 20/s --slots 3", "100,000 deliveries finish in about 2h46m", nil},
+			{"--backlog 100000 --run 300ms --rate-limit 28/s --within 1h", "Use 10 slots to finish within 1h.", []string{"about 1h "}},
+			{"--backlog 100000 --run 300ms --rate-limit 20/s", "100,000 deliveries finish in about 1h23m", []string{"7 slots"}},
+			{"--backlog 100000 --run 300ms --rate-limit 20/s --slots 3", "100,000 deliveries finish in about 2h45m", nil},
 			{"--backlog 600 --run 1s --rate-limit 5/min --within 1h", "5/min is too slow to finish within 1h. You need 11/min", nil},
 
 			// 20 × 3,600 rows, and 40 - 20 per second remain for them.
 			{
-				"--outage 1h --arrivals 20 --run 500ms --slots 20", "Catching up on the outage's 72,000 deliveries takes about 1h0m",
+				"--outage 1h --arrivals 20 --run 500ms --slots 20", "Catching up on the outage's 72,000 deliveries takes about 1h ",
 				[]string{"up to 1h until"},
 			},
 			// 180,000 ÷ (56 - 50) = 8h20m
 			{
 				"--outage 1h --arrivals 50/s --run 1s --slots 56", "Catching up on the outage's 180,000 deliveries takes about 8h20m",
-				[]string{"p99: 8h31m"},
+				[]string{"p99: 8h30m"},
 			},
 			// (72,000 ÷ 1,800 + 20) × 0.5 ÷ 0.9 = 33.3
 			{"--outage 1h --arrivals 20 --run 500ms --within 30m", "Use 34 slots to catch up within 30m after the outage.", nil},

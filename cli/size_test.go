@@ -24,12 +24,12 @@ func TestSizeText(t *testing.T) {
 		b := setup(t, oneReceiver)
 		for _, test := range []struct{ args, want string }{
 			{"--backlog 50000 --run 2s --within 30m", `Use 64 slots to finish within 30m.
-  50,000 deliveries finish in about 26m16s (p99: 26m59s).
+  50,000 deliveries finish in about 26m (p99: 27m).
   If your workers run several receivers, pass --receiver-count, because each worker then keeps up to 2 slots free.
 
 This is based on a backlog of 50,000 deliveries, 64 slots, an average run time of 2s and a throughput of 32/s (slots ÷ run time).
 `},
-			{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 deliveries finish in about 23m25s (p99: 23m56s).
+			{"--backlog 28000 --workers 20 --run 1s --lease 900s --stale-cost full --table", `28,000 deliveries finish in about 23m (p99: 24m).
   If your workers run several receivers, pass --receiver-count, because each worker then keeps up to 2 slots free.
 
 With --no-window: A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.
@@ -64,14 +64,14 @@ func TestSizeWithin(t *testing.T) {
 		const mails = "--backlog 50000 --run 2s --within 30m "
 		for args, want := range map[string]string{
 			mails + "--arrivals 10":                                            "Use 87 slots to finish within 30m.\n",
-			mails + "--workers 20":                                             "Use 64 slots to finish within 30m.\n  With 20 slots, 50,000 deliveries finish in about 1h23m29s",
+			mails + "--workers 20":                                             "Use 64 slots to finish within 30m.\n  With 20 slots, 50,000 deliveries finish in about 1h23m",
 			mails + "--workers 20 --arrivals 10":                               "Use 87 slots to finish within 30m.\n  With 20 slots, deliveries arrive at least as fast",
 			mails + "--workers 100":                                            "You have enough slots to finish within 30m. You need 64 slots.\n",
 			"--backlog 50000 --rate 10 --workers 20 --within 30m":              "Use 64 slots",
 			"--backlog 10 --run 1m --cv 0 --within 90s":                        "Use 10 slots",
 			"--backlog 100 --run 5m --within 20m --workers 50":                 "Allow more time: no number of slots can finish within 20m",
 			"--backlog 5000000 --run 20ms --within 1m":                         "Check that your database and your queue can handle",
-			"--backlog 50000 --workers 20 --run 2s --lease 1h34m --arrivals 5": "50,000 deliveries is gone in about 2h46m",
+			"--backlog 50000 --workers 20 --run 2s --lease 1h34m --arrivals 5": "50,000 deliveries is gone in about 2h45m",
 			mails + "--no-window":                                              "With --no-window: Use a queue lease of 1770s (29m30s).\n",
 		} {
 			if out := b.succeeds(strings.Fields("size " + args)...).out; !strings.Contains(out, want) {
@@ -144,8 +144,8 @@ func TestSizeSaysWhyACheckFails(t *testing.T) {
 			// A lognormal run with a CV of 1 takes over ten times the average in 0.073% of cases, and one of 20 in 1.5%.
 			{few + "--within 10m", 5, []string{"but not in 99% of cases", "slowest run", "lower --cv", "because finishing can take 10m58s"}},
 			{few + "--within 10m --cv 0.5", 0, []string{"You have enough slots to finish within 10m."}},
-			{few + "--within 11m30s", 5, []string{"(p99: 10m58s)", "without the 10% reserve", "because the slots don't leave the recommended reserve"}},
-			{"--backlog 50000 --run 2s --slots 60 --within 30m", 5, []string{"Use 64 slots", "(p99: 28m44s)", "without the 10% reserve"}},
+			{few + "--within 11m30s", 5, []string{"(p99: 11m)", "without the 10% reserve", "because the slots don't leave the recommended reserve"}},
+			{"--backlog 50000 --run 2s --slots 60 --within 30m", 5, []string{"Use 64 slots", "(p99: 29m)", "without the 10% reserve"}},
 			{"--backlog 50000 --run 2s --slots 20 --within 30m --arrivals 10", 5, []string{"because the workers can't keep up"}},
 			{"--backlog 28000 --rate 20 --lease 15m", 5, []string{"because the queue lease is too short"}},
 			{"--backlog 28000 --rate 20 --lease 30m", 4, []string{"because less than 20% of the queue lease"}},
@@ -288,7 +288,7 @@ func TestSimulateArrivals(t *testing.T) {
 		for i, test := range []struct{ text, want string }{
 			{"2026-01-31T12:00:00Z\n2026-01-31T12:00:01.5Z\n", ""},
 			{"0\n0.5\n3\n", ""},
-			{"1\n0\n", ":2: the time is earlier than in the line above"},
+			{"1\n0\n", ""},
 			{"soon\n", ":1: soon is not a time"},
 			{"", "is empty"},
 		} {

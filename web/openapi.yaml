@@ -122,7 +122,9 @@ paths:
     get:
       summary: One lane, and what it would need in a scenario
       parameters:
-        - {name: question, in: query, description: "the preset for the values that you leave out: today, burst (the default), outage or growth", schema: {type: string}}
+        - {name: question, in: query, description: "the preset for the values that you leave out: today, growth, steady, burst (the default) or outage; the first two replay the history unless you describe another load", schema: {type: string}}
+        - {name: wait, in: query, description: acceptable p99 wait in seconds; makes today the default question, schema: {type: number}}
+        - {name: since, in: query, description: "the period to replay, such as 2d or a time; 7d by default", schema: {type: string}}
         - {name: backlog, in: query, description: deliveries that are already waiting, schema: {type: number}}
         - {name: workers, in: query, description: slots of all workers; 0 calculates them, schema: {type: number}}
         - {name: run, in: query, description: average run time in seconds, schema: {type: number}}
@@ -442,6 +444,16 @@ components:
                   type: number
               runs:
                   type: integer
+      advice.Period:
+          type: object
+          required: [from, to]
+          properties:
+              from:
+                  type: string
+                  format: date-time
+              to:
+                  type: string
+                  format: date-time
       advice.Receiver:
           type: object
           required: [longest_run_seconds, receiver, runs]
@@ -459,6 +471,61 @@ components:
               runs:
                   type: integer
               timeout_seconds:
+                  type: number
+      advice.Replay:
+          type: object
+          required: [arrivals_per_second, deliveries, expired, growth, limit_wait_seconds, long_wait_seconds, retries, sampled, slots, usual_wait_seconds, wait_goal_seconds, waiting, worst_wait_seconds]
+          properties:
+              arrivals_per_second:
+                  type: number
+              deliveries:
+                  description: including the waiting and the expired ones
+                  type: integer
+              expired:
+                  type: integer
+              growth:
+                  type: number
+              limit_wait_seconds:
+                  description: the long wait for order and limits alone
+                  type: number
+              long_wait_seconds:
+                  type: number
+              periods:
+                  description: missing if a file has no dates
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/advice.Period'
+              retries:
+                  description: including the runs after a deferral
+                  type: integer
+              sampled:
+                  description: only the busiest periods were read
+                  type: boolean
+              slots:
+                  description: 'that the following waits are for: the given, the running or the needed ones'
+                  type: integer
+              slots_needed:
+                  description: missing if order or a limit alone misses the goal
+                  type: integer
+              today:
+                  $ref: '#/components/schemas/advice.Today'
+                  description: missing for a file
+              typical_day_slots:
+                  description: the median of the days, if there are several
+                  type: integer
+              useful_slots:
+                  description: in that case, the slots that add no more than the goal
+                  type: integer
+              usual_wait_seconds:
+                  type: number
+              wait_goal_seconds:
+                  type: number
+              waiting:
+                  type: integer
+              worst_at:
+                  type: string
+                  format: date-time
+              worst_wait_seconds:
                   type: number
       advice.Report:
           type: object
@@ -511,11 +578,14 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/advice.Receiver'
+              replay:
+                  $ref: '#/components/schemas/advice.Replay'
+                  description: if it is set, the needed slots and the waits come from it
               saturated:
                   description: arrivals leave less than a tenth of the slots free
                   type: boolean
               slots_needed:
-                  description: Slots are needed to end within that time, or else for the arrivals. They are missing if no number is enough.
+                  description: Slots are needed to meet those goals, or else for the arrivals. They are missing if no number is enough.
                   type: integer
               spread:
                   $ref: '#/components/schemas/advice.Spread'
@@ -539,6 +609,8 @@ components:
               verdict:
                   description: 'of the given lease: as a measured lane runs, or else without a window'
                   type: string
+              wait_goal_seconds:
+                  type: number
               wait_seconds:
                   description: of the last row, at the confidence
                   type: number
@@ -582,6 +654,24 @@ components:
                   type: number
               slots_needed:
                   description: as advised with that average
+                  type: integer
+      advice.Today:
+          type: object
+          required: [disagrees, measured_wait_seconds, replayed_wait_seconds, slots]
+          properties:
+              disagrees:
+                  description: so don't rely on the needed slots
+                  type: boolean
+              measured_wait_seconds:
+                  type: number
+              replayed_wait_seconds:
+                  type: number
+              since:
+                  description: set if only the time since the newest worker started was compared
+                  type: string
+                  format: date-time
+              slots:
+                  description: if it is 0, there is nothing to compare
                   type: integer
       backend.Depth:
           type: object
@@ -711,6 +801,9 @@ components:
                   $ref: '#/components/schemas/store.Pause'
                   description: of the receiver or its lane
               receiver:
+                  type: string
+              worker:
+                  description: Worker is set if nearly all of the receiver's recent failures are that worker's, while other workers succeeded.
                   type: string
       ops.Database:
           type: object
@@ -1218,6 +1311,9 @@ components:
               text:
                   description: what is wrong, in up to three lines
                   type: string
+              unavailable:
+                  description: Unavailable reports that the receiver returns waybill.Unavailable, so its deliveries will continue by themselves.
+                  type: boolean
       ops.Process:
           type: object
           required: [digest, id, kind, lanes, receivers, running, seen_at, slots, started_at, version]
@@ -1792,6 +1888,9 @@ components:
               attempts:
                   description: with this one
                   type: integer
+              deferred_as:
+                  description: snoozed or unavailable; empty for other deferrals
+                  type: string
               delivery_id:
                   type: integer
               due_at:

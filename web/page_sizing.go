@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/advice/traffic"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -40,8 +41,9 @@ type lanePage struct {
 	Form       *scenario `json:"-"`
 	Picture    *picture  `json:"-"`
 
-	underused bool     // the lane couldn't use all its slots during a backlog
-	halts     []string // why deliveries aren't running, whatever the forecast says
+	trace     *traffic.Trace // nil if nothing is replayed
+	underused bool           // the lane couldn't use all its slots during a backlog
+	halts     []string       // why deliveries aren't running, whatever the forecast says
 }
 
 // Name returns the name of the lane.
@@ -59,7 +61,7 @@ func (l *lanePage) Warnings() (all []string) {
 	if load := l.Load; l.underused {
 		all = append(all, fmt.Sprintf("During its backlog, this lane only kept about %.0f of its %s busy. "+
 			"It may share its workers with other lanes, or be waiting for the database or the queue. "+
-			"To match its measured throughput, the inputs below start with a longer run time than the actual %s.",
+			"To match its measured throughput, forecasts from averages use a longer run time than the actual %s.",
 			load.Drain*load.Run.Seconds(), words.Count(load.Workers, "slot", "slots"), advice.Short(load.Run.Seconds())))
 	}
 	switch {
@@ -93,11 +95,19 @@ func lane(r *request) (any, error) {
 		return nil, err
 	}
 	lane, measured := r.judge(r.PathValue("lane"), running)
-	if lane.Form, err = r.readScenario(measured); err != nil {
+	if err := r.readTraffic(lane, running.Now); err != nil {
+		return nil, err
+	}
+	if lane.Form, err = r.readScenario(measured, lane.trace != nil && r.asksForReplay()); err != nil {
 		return nil, err
 	}
 	if lane.Plan, err = lane.Form.plan(measured); err != nil {
 		return nil, err
+	}
+	if lane.trace != nil {
+		if err := lane.replay(measured, r.api); err != nil {
+			return nil, err
+		}
 	}
 	if r.api || lane.Form.NoWindow { // otherwise the page doesn't show it
 		if lane.Plan.Burst, err = simulate(lane.Plan.Advice.Load); err != nil {

@@ -30,6 +30,8 @@ type Plan struct {
 // scenario is the load that the URL of a lane's page describes. A preset supplies whatever the URL leaves out.
 type scenario struct {
 	Question string // the name of the preset
+	Replays  bool   // the answer comes from the lane's recorded traffic
+	Since    string // the period of that, as it was typed
 	NoWindow bool
 	Unfolded bool // an input that is usually folded away has been changed
 
@@ -39,20 +41,22 @@ type scenario struct {
 // preset is one of the usual questions.
 type preset struct{ Name, Title string }
 
-var presets = []preset{{"today", "Today's load"}, {"burst", "Burst"}, {"outage", "Outage"}, {"growth", "Growth"}}
+var presets = []preset{
+	{"today", "Today's load"}, {"growth", "Growth"}, {"steady", "Steady"}, {"burst", "Burst"}, {"outage", "Outage"},
+}
 
 var (
 	noWindowParam = param("no_window", parse.Bool)
 	questionParam = param("question", func(text string) (string, error) {
 		if !slices.ContainsFunc(presets, func(p preset) bool { return p.Name == text }) {
-			return "", errors.New("use today, burst, outage or growth")
+			return "", errors.New("use today, growth, steady, burst or outage")
 		}
 		return text, nil
 	})
 )
 
 func planParameters() []parameter {
-	all := []parameter{noWindowParam.orEmpty(), questionParam.orEmpty()}
+	all := []parameter{noWindowParam.orEmpty(), questionParam.orEmpty(), textParam("since").orEmpty()}
 	for _, s := range sliders {
 		all = append(all, textParam(s.Name).orEmpty())
 	}
@@ -77,6 +81,7 @@ const (
 // sliders have the largest values and the smallest steps. The first ones describe the load, and the rest are details.
 var sliders = []slider{
 	{Name: "workers", Label: "Slots", Max: 1e4, Step: 1, Optional: true},
+	{Name: "wait", Label: "Acceptable p99 wait", Unit: inSeconds, Max: 1e6, Step: 0.001, Optional: true, typical: 15},
 	{Name: "backlog", Label: "Backlog", Unit: "deliveries", Max: 1e6, Step: 1, Optional: true, typical: typicalBacklog},
 	{Name: "outage", Label: "Outage", Unit: inSeconds, Max: 1e6, Step: 0.001, Optional: true, typical: 3600},
 	{Name: "growth", Label: "Growth", Unit: "× today", Max: 1000, Step: 0.01},
@@ -117,6 +122,8 @@ func startValues(question string, measured advice.Question) map[string]float64 {
 	}
 	someArrivals := cmp.Or(values["arrivals"], roundTo(workers/run/2, 2)) // or else the question would be pointless
 	switch question {
+	case "steady":
+		values["arrivals"] = someArrivals
 	case "today":
 		if backlog*run/workers > briefBacklog {
 			values["backlog"], values["within"] = backlog, typicalWithin
@@ -136,18 +143,24 @@ func startValues(question string, measured advice.Question) map[string]float64 {
 
 // readScenario reads the URL. Without a question, its parameters describe a burst, as they did before there were
 // presets. Only a visitor who asks nothing at all sees today's load, provided that there is any.
-func (r *request) readScenario(measured advice.Question) (*scenario, error) {
+func (r *request) readScenario(measured advice.Question, replays bool) (*scenario, error) {
 	s := &scenario{Question: questionParam.of(r), NoWindow: measured.Live.NoWindow, inputs: slices.Clone(sliders)}
 	if r.given[noWindowParam.name] != nil {
 		s.NoWindow = noWindowParam.of(r)
 	}
 	today := startValues("today", measured)
-	if !r.api && len(r.given) == 0 && measured.Load.Run > 0 && today["arrivals"]+today["backlog"] > 0 {
+	asksAboutWait := r.FormValue("wait") != "" && r.FormValue("backlog") == ""
+	if s.Replays, s.Since = replays, r.FormValue("since"); replays || asksAboutWait {
+		s.Question = cmp.Or(s.Question, "today")
+	} else if !r.api && len(r.given) == 0 && measured.Load.Run > 0 && today["arrivals"]+today["backlog"] > 0 {
 		s.Question = "today"
 	} else if s.Question == "" {
 		s.Question, measured.Load.CV = "burst", 1
 	}
 	start := startValues(s.Question, measured)
+	if replays {
+		start["wait"], start["workers"] = advice.DefaultWait.Seconds(), float64(measured.Running)
+	}
 	s.Unfolded = s.NoWindow != measured.Live.NoWindow
 	for i := range s.inputs {
 		in := &s.inputs[i]
@@ -159,8 +172,10 @@ func (r *request) readScenario(measured advice.Question) (*scenario, error) {
 		case "workers", "arrivals", "run":
 		case "backlog", "outage", "within", "rate_limit":
 			in.folded = first == 0 && in.Value == 0
+		case "wait":
+			in.folded = !replays && s.Question != "steady" && in.Value == 0
 		case "growth":
-			in.folded = first == 1 && in.Value == 1
+			in.folded = !replays && first == 1 && in.Value == 1
 		default:
 			in.folded = true
 			s.Unfolded = s.Unfolded || in.Value != first
@@ -175,35 +190,46 @@ func (*scenario) Presets() []preset { return presets }
 // Inputs returns the inputs that are folded away, or the ones that the question needs.
 func (s *scenario) Inputs(folded bool) (all []sliderView) {
 	for _, in := range s.inputs {
-		if in.folded == folded {
+		if in.folded == folded && (!s.Replays || slices.Contains(replayInputs, in.Name)) {
 			all = append(all, sliderView{in})
 		}
 	}
 	return all
 }
 
-// plan answers the question.
+// value returns the value of a slider.
+func (s *scenario) value(name string) float64 {
+	return s.inputs[slices.IndexFunc(s.inputs, func(in slider) bool { return in.Name == name })].Value
+}
+
+func (s *scenario) seconds(name string) time.Duration {
+	return time.Duration(math.Round(s.value(name) * 1e9))
+}
+
+// reachSlots lets the slider for the slots reach a recommendation.
+func (s *scenario) reachSlots(slots int) {
+	s.inputs[0].reach(min(sliders[0].Max, 1.5*float64(slots)), sliders[0].Step)
+}
+
+// plan answers the question from averages.
 func (s *scenario) plan(measured advice.Question) (_ *Plan, err error) {
-	given := map[string]float64{}
-	for _, in := range s.inputs {
-		given[in.Name] = in.Value
-	}
-	seconds := func(name string) time.Duration { return time.Duration(math.Round(given[name] * 1e9)) }
-	p := &Plan{Sliders: s.inputs, Backlog: int(given["backlog"]), Workers: int(given["workers"]), Run: given["run"]}
+	given, seconds := s.value, s.seconds
+	p := &Plan{Sliders: s.inputs, Backlog: int(given("backlog")), Workers: int(given("workers")), Run: given("run")}
 	q := advice.Question{Load: sizing.NewLoad(p.Backlog), NoWindow: s.NoWindow, Running: measured.Running}
 	q.Within, q.Outage, q.P50, q.P99 = seconds("within"), seconds("outage"), seconds("p50"), seconds("p99")
-	q.Load.Workers, q.Load.Run, q.Load.CV, q.Load.Lease = p.Workers, seconds("run"), given["cv"], measured.Load.Lease
-	q.Load.Arrivals, q.Load.RateLimit = roundTo(given["arrivals"]*given["growth"], 12), given["rate_limit"]
-	q.Receivers, q.Processes = int(given["receiver_count"]), int(given["processes"])
+	q.Load.Workers, q.Load.Run, q.Load.CV, q.Load.Lease = p.Workers, seconds("run"), given("cv"), measured.Load.Lease
+	q.Load.Arrivals, q.Load.RateLimit = roundTo(given("arrivals")*given("growth"), 12), given("rate_limit")
+	q.Receivers, q.Processes = int(given("receiver_count")), int(given("processes"))
+	if !s.Replays || p.Workers == 0 { // beside a replay, it only needs a goal to find some slots
+		q.Wait = seconds("wait")
+	}
 	if p.Advice, err = advice.New(q); errors.Is(err, sizing.ErrNoDrain) {
 		return nil, refuse("enter the number of slots, or a deadline to calculate them for")
 	} else if err != nil {
 		return nil, refuse("%w", err)
 	}
 	p.Command = q.Command()
-	if slots := &s.inputs[0]; p.Advice.Slots > 0 { // let the slider reach the recommendation
-		slots.reach(min(sliders[0].Max, 1.5*float64(p.Advice.Slots)), sliders[0].Step)
-	}
+	s.reachSlots(p.Advice.Slots)
 	return p, nil
 }
 

@@ -106,8 +106,9 @@ func TestSizingMeasured(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "15 min", ">long enough<", "200</td>")
-		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough", "the last 200 runs, the median wait", `name="run" value="1s"`,
+		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough", "the last 200 runs, the median wait", "This replays 200 deliveries",
 			"mail.receipt: Use a Lease of 30s and a Timeout of 30s.", "start again within 30s instead of 5m")
+		b.has("/sizing/mail?question=burst", `name="run" value="1s"`)
 		var lane Lane
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {
 			t.Fatal(err)
@@ -128,7 +129,7 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 	}{ // 400 runs of 4 s have had 100 s
 		"no limit":    {waybill.Limit{}, []string{"Forecast for 10 slots: 192 deliveries finish in about 1m4", "up to 2 of the 10 slots"}},
 		"rate":        {waybill.Limit{Rate: 1}, []string{"finish in about 5m", "With a limit of 1/s, more than 6 slots"}},
-		"concurrency": {waybill.Limit{Concurrency: 2}, []string{"finish in about 11m", "With a limit of 30/min"}},
+		"concurrency": {waybill.Limit{Concurrency: 2}, []string{"finish in about 12m", "With a limit of 30/min"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -216,14 +217,14 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		saysFirst("/sizing")
-		measured, form, _ := strings.Cut(saysFirst("/sizing/default"), `<form id="scenario"`)
+		measured, _, _ := strings.Cut(saysFirst("/sizing/default"), `<form id="scenario"`)
 		if wrong := regexp.MustCompile(`(notice|tile) good`).FindString(measured); wrong != "" {
 			t.Errorf("the page has %q:\n%s", wrong, measured)
 		}
 		if !strings.Contains(measured, `question=today" aria-current`) || !strings.Contains(measured, "running</div>") {
 			t.Errorf("the page doesn't start with today's load and slots:\n%s", measured)
 		}
-		if !regexp.MustCompile(`name="arrivals" value="0\.(49\d?|5|50\d)"`).MatchString(form) {
+		if form := b.has("/sizing/default?question=steady"); !regexp.MustCompile(`name="arrivals" value="0\.(49\d?|5|50\d)"`).MatchString(form) {
 			t.Errorf("the form does not start with about 0.5 arrivals per second:\n%s", form)
 		}
 	})

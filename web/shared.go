@@ -34,7 +34,15 @@ type sharedAnswer struct {
 	ended   time.Time // guarded by shared.mu
 }
 
-// get returns an answer that is at most liveEvery old. Only one caller reads it.
+// lifetime is liveEvery, unless the data has its own.
+func (a *sharedAnswer) lifetime() time.Duration {
+	if data, ok := a.data.(interface{ lifetime() time.Duration }); ok {
+		return data.lifetime()
+	}
+	return liveEvery
+}
+
+// get returns an answer that is within its lifetime. Only one caller reads it.
 func (s *shared) get(ctx context.Context, q question, read func() (any, error)) (any, error) {
 	for {
 		answer, isNew := s.find(q)
@@ -59,7 +67,7 @@ func (s *shared) find(q question) (answer *sharedAnswer, isNew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.answers, func(_ question, a *sharedAnswer) bool {
-		return !a.ended.IsZero() && (a.private || time.Since(a.ended) >= liveEvery)
+		return !a.ended.IsZero() && (a.private || time.Since(a.ended) >= a.lifetime())
 	})
 	if answer := s.answers[q]; answer != nil {
 		return answer, false

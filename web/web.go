@@ -76,6 +76,7 @@ type dashboard struct {
 	Config                  // its Store hides all texts whole, which is cheap: use it to count and to change
 	unconcealed store.Store // the application's store; a page must conceal any text that it reads from it
 	shared      shared
+	traces      shared // of the sizing page, which outlast a change of the status
 	texts       concealedTexts
 
 	installation installation

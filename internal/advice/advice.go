@@ -20,6 +20,7 @@ type Question struct {
 	Load sizing.Load
 	Workers
 	Within   time.Duration // the time in which the backlog must end; 0 is any
+	Wait     time.Duration // the time in which deliveries must start, at the confidence; 0 is any
 	Outage   time.Duration // the arrivals of this time join the backlog, and all other times count from its end
 	NoWindow bool          // the text also has the lease for relays without a window
 	Live     *Lane         // nil if the load was not measured
@@ -32,9 +33,10 @@ type Question struct {
 // relays without a window.
 type Report struct {
 	sizing.Answer
-	Verdict Verdict `json:"verdict,omitempty"` // of the given lease: as a measured lane runs, or else without a window
-	Within  float64 `json:"within_seconds,omitempty"`
-	// Slots are needed to end within that time, or else for the arrivals. They are missing if no number is enough.
+	Verdict  Verdict `json:"verdict,omitempty"` // of the given lease: as a measured lane runs, or else without a window
+	Within   float64 `json:"within_seconds,omitempty"`
+	WaitGoal float64 `json:"wait_goal_seconds,omitempty"`
+	// Slots are needed to meet those goals, or else for the arrivals. They are missing if no number is enough.
 	Slots      int `json:"slots_needed,omitempty"`
 	UsualSlots int `json:"usual_slots,omitempty"` // to end within that time in half of all cases
 	// RateNeeded is set if the given rate is too low. Then the needed slots are for this rate.
@@ -47,7 +49,9 @@ type Report struct {
 	Receivers   []Receiver `json:"receivers,omitempty"`
 	Table       []Row      `json:"table,omitempty"`
 	Live        *Lane      `json:"live,omitempty"`
+	Replay      *Replay    `json:"replay,omitempty"` // if it is set, the needed slots and the waits come from it
 
+	forecast *Report // the same without the replay
 	question Question
 	limit    float64 // the rate that more slots do not raise
 	endless  bool    // rows arrive at least as fast as they are settled
@@ -78,11 +82,12 @@ var ErrIdle = errors.New("the workers have always kept up, so their top speed is
 // New calculates the advice.
 func New(q Question) (*Report, error) {
 	r, live := &Report{Within: q.Within.Seconds(), Receivers: q.receivers, Live: q.Live, question: q}, q.Live
+	r.WaitGoal = q.Wait.Seconds()
 	load, err := q.load()
 	if err != nil {
 		return nil, err
 	}
-	if live != nil && live.LowerBound && (load.Workers > 0 || q.Within != 0 || (load.Backlog == 0 && load.Arrivals > 0)) {
+	if live != nil && live.LowerBound && (load.Workers > 0 || q.hasGoal() || (load.Backlog == 0 && load.Arrivals > 0)) {
 		load.Drain, load.Samples, live.LowerBound = 0, 0, false // the slots and the run time say more
 	}
 	if err := r.plan(&load); err != nil {
@@ -117,7 +122,7 @@ func (r *Report) size(load sizing.Load) (err error) {
 		return err
 	}
 	r.Saturated = r.endless || (known && load.Arrivals >= r.LowDrain)
-	if q.Within == 0 && load.Backlog > 0 && !r.Saturated {
+	if !q.hasGoal() && load.Backlog > 0 && !r.Saturated {
 		r.Slots = 0 // those for the arrivals alone would hardly end the backlog
 	}
 	if r.endless {
@@ -162,16 +167,26 @@ func (r *Report) judgeLane(live *Lane) {
 	}
 }
 
-// TooFewSlots reports whether a deadline, or the arrivals of a plan, leave the slots without their reserve.
+// TooFewSlots reports whether a goal, or the arrivals of a plan, leave the slots without their reserve.
 func (r *Report) TooFewSlots() bool {
-	if r.Within == 0 {
+	if r.Replay != nil {
+		return r.Replay.question.Wait > 0 && r.Replay.misses()
+	}
+	if r.Within == 0 && r.WaitGoal == 0 {
 		return r.Saturated && r.question.Live == nil
 	}
 	return r.endless || r.Slots == 0 || r.AllSlots() < r.Slots || r.RateNeeded > 0
 }
 
-// onlyLacksReserve reports whether the forecast meets the deadline, although TooFewSlots is true.
-func (r *Report) onlyLacksReserve() bool { return r.TooFewSlots() && r.LatestEnd <= r.Within }
+// onlyLacksReserve reports whether the forecast meets the goals, although TooFewSlots is true.
+func (r *Report) onlyLacksReserve() bool {
+	return r.TooFewSlots() && r.question.hasGoal() && (r.Within == 0 || r.LatestEnd <= r.Within) && !r.waitsTooLong()
+}
+
+func (r *Report) waitsTooLong() bool {
+	_, long := r.waits()
+	return r.WaitGoal > 0 && long > r.WaitGoal
+}
 
 // Endless reports whether rows arrive at least as fast as they are settled.
 func (r *Report) Endless() bool { return r.endless }

@@ -1,7 +1,6 @@
 package advice
 
 import (
-	"fmt"
 	"math"
 	"strings"
 
@@ -12,17 +11,20 @@ import (
 // the backlog over time, the wait by slots if the slots are known, and the queue leases if relays have no window.
 func SheetOf(r *Report, lane string) (plot.Sheet, error) {
 	answer := r.answer()
-	sheet := plot.Sheet{
-		Title: answer[0], Figures: r.figures(), Charts: []plot.Chart{r.backlogChart()}, Footnote: r.Input(),
-	}
+	sheet := plot.Sheet{Title: answer[0], Footnote: r.Input()}
 	if lane != "" {
 		sheet.Title = "Lane " + lane + ": " + sheet.Title
 	}
-	if r.advice() != "" {
+	if r.Replay != nil || r.advice() != "" {
 		sheet.Subtitle = answer[1]
 	}
-	if r.Load.Workers > 0 {
-		sheet.Charts = append(sheet.Charts, r.slotsChart())
+	if p := r.Replay; p != nil {
+		sheet.Figures, sheet.Charts = p.figures(r.forecast), []plot.Chart{p.trafficChart(), p.slotsChart()}
+	} else {
+		sheet.Figures, sheet.Charts = r.figures(), []plot.Chart{r.backlogChart()}
+		if r.Load.Workers > 0 {
+			sheet.Charts = append(sheet.Charts, r.slotsChart())
+		}
 	}
 	if !r.withoutWindow() {
 		return sheet, nil
@@ -40,28 +42,36 @@ func (r *Report) withoutWindow() bool {
 // figures returns the main results. The first one's colour rates the slots.
 func (r *Report) figures() []plot.Figure {
 	usual, long := r.waits()
-	median := plot.Figure{Label: "p50 wait", Value: rough(usual), Note: "until a run starts"}
-	longest := plot.Figure{Label: r.percentile() + " wait", Value: rough(long), Note: median.Note}
-	end := plot.Figure{Label: "Backlog gone in", Value: rough(r.End), Note: r.percentile() + ": " + rough(r.LatestEnd)}
+	median := plot.Figure{Label: "p50 wait", Value: About(usual), Note: "until a run starts"}
+	longest := plot.Figure{Label: r.percentile() + " wait", Value: About(long), Note: median.Note}
 	switch {
 	case r.tooCloseToTell():
 		median.Value, median.Note, longest.Value, longest.Note = "–", "may grow", "–", "may grow"
-		end.Value, end.Note, end.Color = "Unknown", "workers barely keep up", plot.Red
 	case r.endless:
 		median.Value, median.Note, longest.Value, longest.Note = "∞", "keeps growing", "∞", "keeps growing"
+	}
+	return []plot.Figure{r.slotsFigure(), r.utilization(), median, longest, r.endFigure(), r.leaseFigure()}
+}
+
+func (r *Report) endFigure() plot.Figure {
+	end := plot.Figure{Label: "Backlog gone in", Value: About(r.End), Note: r.percentile() + ": " + About(r.LatestEnd)}
+	switch {
+	case r.tooCloseToTell():
+		end.Value, end.Note, end.Color = "Unknown", "workers barely keep up", plot.Red
+	case r.endless:
 		end.Value, end.Note, end.Color = "Never", "workers can't keep up", plot.Red
 	case r.Load.Backlog == 0:
 		end.Value, end.Note = "–", "there is no backlog"
 	case r.Within > 0 && r.LatestEnd > r.Within:
 		end.Color = r.rating()
 	}
-	return []plot.Figure{r.slotsFigure(), r.utilization(), median, longest, end, r.leaseFigure()}
+	return end
 }
 
 // rating returns red if the slots miss the goal, amber if they may miss it, green if they meet it, and "" without a goal.
 func (r *Report) rating() string {
 	switch {
-	case r.endless || (r.Within > 0 && r.End > r.Within):
+	case r.endless || r.waitsTooLong() || (r.Within > 0 && r.End > r.Within):
 		return plot.Red
 	case r.TooFewSlots() || r.Saturated || r.AllSlots() < r.advised():
 		return plot.Amber
@@ -149,15 +159,4 @@ func (r *Report) waits() (usual, long float64) {
 		return wait
 	}
 	return wait(0.5), wait(r.Load.Confidence)
-}
-
-// rough is like Short, but keeps long times short enough for a figure.
-func rough(seconds float64) string {
-	switch {
-	case seconds >= 3*day:
-		return fmt.Sprintf("%s days", plot.Number(math.Round(10*seconds/day)/10))
-	case seconds >= hour:
-		return Span(60 * math.Round(seconds/60))
-	}
-	return Short(seconds)
 }

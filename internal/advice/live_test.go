@@ -85,7 +85,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 		},
 		"workers were stopped": {
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),
-			change: func(m *ops.Measurement) { burst(m); m.Slots = 10 }, verdict: LongEnough, want: []string{"about 2h46m"},
+			change: func(m *ops.Measurement) { burst(m); m.Slots = 10 }, verdict: LongEnough, want: []string{"about 2h45m"},
 		},
 		"all workers were stopped": {
 			lane:   steady(100*ms, 10*time.Second, 2*time.Second),

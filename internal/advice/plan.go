@@ -12,9 +12,14 @@ import (
 // reliedOn is the share of the slots that plans of package sizing rely on.
 const reliedOn = 0.9
 
+func (q *Question) hasGoal() bool { return q.Within != 0 || q.Wait != 0 }
+
 // load returns the question in the terms of package sizing.
 func (q *Question) load() (load sizing.Load, err error) {
 	load = q.Load
+	if q.Wait > 0 && q.Wait < q.Outage {
+		return load, fmt.Errorf("a wait of %s: %w: deliveries wait for the whole outage", Span(q.Wait.Seconds()), sizing.ErrInvalid)
+	}
 	missed := math.Ceil(load.Arrivals * q.Outage.Seconds())
 	if q.Outage != 0 && !(missed > 0 && missed < 1e15 && load.Backlog >= 0) {
 		return load, fmt.Errorf("an outage of %s with %g arrivals/s: %w: both must be above 0",
@@ -40,7 +45,7 @@ func (r *Report) plan(load *sizing.Load) (err error) {
 		r.UsefulSlots = q.slotsFor(int(min(math.Ceil(r.limit*load.Run.Seconds()/reliedOn+1e-9), 1e9)))
 	}
 	hasSlots := load.Run > 0 || (load.Drain > 0 && load.Workers > 0)
-	if q.Within != 0 || (load.Arrivals > 0 && hasSlots) {
+	if q.hasGoal() || (load.Arrivals > 0 && hasSlots) {
 		if r.Slots, r.UsualSlots, err = r.slots(planned); err != nil {
 			return err
 		}
@@ -52,7 +57,7 @@ func (r *Report) plan(load *sizing.Load) (err error) {
 		return nil
 	}
 	slots := r.advised()
-	if r.RateNeeded > 0 || (q.Within == 0 && (load.Backlog > 0 || load.Arrivals == 0)) {
+	if r.RateNeeded > 0 || (!q.hasGoal() && (load.Backlog > 0 || load.Arrivals == 0)) {
 		slots = r.UsefulSlots
 	}
 	if slots == 0 && q.Within != 0 {
@@ -68,11 +73,23 @@ func (r *Report) plan(load *sizing.Load) (err error) {
 // slots returns Report.Slots and Report.UsualSlots.
 func (r *Report) slots(load sizing.Load) (slots, usual int, err error) {
 	q := r.question
+	forWait := 0
+	if q.Wait != 0 {
+		if forWait, err = sizing.SlotsForWait(load, q.Wait); forWait == 0 || q.Within == 0 {
+			return q.slotsFor(forWait), 0, err
+		}
+	}
+	forBoth := func(slots int) int {
+		if slots == 0 {
+			return 0
+		}
+		return q.slotsFor(max(slots, forWait))
+	}
 	if slots, err = sizing.Slots(load, q.Within); err == nil && q.Within != 0 {
 		load.Confidence = min(load.Confidence, 0.5)
 		usual, err = sizing.Slots(load, q.Within)
 	}
-	return q.slotsFor(slots), q.slotsFor(usual), err
+	return forBoth(slots), forBoth(usual), err
 }
 
 // advised returns the slots to use. If a rare run can be too slow for any number, they are for the usual case.
@@ -86,7 +103,7 @@ func (r *Report) raiseLimit(load sizing.Load) {
 		return
 	}
 	lowest := r.limit
-	if r.Within == 0 {
+	if !r.question.hasGoal() {
 		lowest = load.Arrivals / reliedOn
 	}
 	enough := func(step int) bool {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/sizing"
 )
@@ -14,6 +15,18 @@ import (
 // Paragraphs returns the whole advice. The first line of each paragraph is an answer, and the others explain it.
 func (r *Report) Paragraphs() [][]string {
 	all := [][]string{r.answer()}
+	if r.Replay != nil {
+		if r.forecast == nil {
+			return all
+		}
+		rest := r.forecast.Paragraphs()
+		if r.Load.Backlog == 0 && !r.endless { // the replay says all there is to say about the slots
+			rest = rest[1:]
+		} else {
+			rest[0] = r.forecast.currentBacklog()
+		}
+		return append(all, rest...)
+	}
 	without := []string{"With --no-window: " + r.Sentence(), r.Reason()}
 	if r.endless {
 		without = without[:1]
@@ -35,6 +48,25 @@ func (r *Report) Paragraphs() [][]string {
 		all = append(all, receiver.lines())
 	}
 	return all
+}
+
+// currentBacklog returns the forecast without a recommendation, which would compete with that of a replay.
+func (r *Report) currentBacklog() []string {
+	lines := r.outcome()
+	if r.AllSlots() > 0 {
+		lines[0] = fmt.Sprintf("Forecast for %s: %s", slotsText(r.AllSlots()), lines[0])
+	}
+	lines[0] = capitalized(lines[0])
+	if r.Saturated && r.Within == 0 && r.Slots > 0 && r.RateNeeded == 0 {
+		lines = append(lines, fmt.Sprintf("Just keeping up with the current %s takes %s.", r.arrivals(), slotsText(r.Slots)))
+	}
+	if r.UsefulSlots > 0 {
+		lines = append(lines, r.limitText())
+	}
+	if r.FreeSlots > 0 {
+		lines = append(lines, fmt.Sprintf("That leaves up to %d of the %s free.", r.FreeSlots, slotsText(r.AllSlots())))
+	}
+	return lines
 }
 
 // Sentence returns the lease to use without a window.
@@ -96,6 +128,9 @@ func staleText(full, low sizing.Prediction) string {
 
 // Input returns a sentence with the values that the answer is based on.
 func (r *Report) Input() string {
+	if r.Replay != nil {
+		return r.Replay.input()
+	}
 	load := r.Load
 	rate := "a throughput of " + rateText(load.Drain)
 	switch {
@@ -180,4 +215,28 @@ func Short(seconds float64) string {
 		return Span(math.Ceil(seconds*10) / 10)
 	}
 	return Span(math.Ceil(seconds))
+}
+
+// About formats a forecast, and rounds it as a person would: 4h15m instead of 4h16m31s.
+func About(seconds float64) string {
+	var step float64
+	switch {
+	case seconds < 1:
+		return Short(seconds)
+	case seconds < 10:
+		step = 0.1
+	case seconds < 120:
+		step = 1
+	case seconds < 600:
+		step = 10
+	case seconds < 2*hour:
+		step = 60
+	case seconds < day:
+		step = 300
+	case seconds < 3*day:
+		step = hour
+	default:
+		return plot.Number(math.Round(10*seconds/day)/10) + " days"
+	}
+	return Span(step * math.Round(seconds/step))
 }

@@ -13,8 +13,14 @@ import (
 // fastDrain is the number of rows per second from which servers can be slower than the slots.
 const fastDrain = 1000
 
+const receiverCountHint = "If your workers run several receivers, pass --receiver-count, " +
+	"because each worker then keeps up to 2 slots free."
+
 // answer returns the slots or the rate to use, what happens to the load, and what else decides these numbers.
 func (r *Report) answer() []string {
+	if r.Replay != nil {
+		return r.Replay.answer()
+	}
 	q, advice, lines := r.question, r.advice(), r.outcome()
 	switch {
 	case r.RateNeeded > 0:
@@ -35,7 +41,7 @@ func (r *Report) answer() []string {
 		}
 	}
 	add(r.onlyLacksReserve() && r.Load.Samples == 0,
-		"That meets the deadline, but without the 10%% reserve that Waybill recommends in case runs get slower.")
+		"That meets the goal, but without the 10%% reserve that Waybill recommends in case runs get slower.")
 	add(r.partial, "That leaves out the deliveries that wait for order or limits.")
 	add(q.Live != nil && q.Load.Workers == 0, "No worker is running right now.")
 	margin := r.Slots - r.UsualSlots
@@ -55,8 +61,9 @@ func (r *Report) answer() []string {
 		"%s", r.limitText())
 	add(r.FreeSlots > 0, "Workers keep up to %d of the %s free for their other receivers.",
 		r.FreeSlots, slotsText(r.AllSlots()))
-	add(q.Receivers == 0 && q.Live == nil && r.AllSlots() > 0,
-		"If your workers run several receivers, pass --receiver-count, because each worker then keeps up to 2 slots free.")
+	add(q.Receivers == 0 && q.Live == nil && r.AllSlots() > 0, receiverCountHint)
+	add(q.Load.Arrivals > 0, "This assumes evenly random arrivals. Bursts wait longer, so replay real traffic "+
+		"with --live or --arrivals-from.")
 	add(r.rate() > fastDrain && r.Load.Samples == 0, "Check that your database and your queue can handle that throughput.")
 	return lines
 }
@@ -75,6 +82,11 @@ func (r *Report) advice() string {
 		goal = "to catch up within " + Span(r.Within) + " after the outage"
 	case r.Load.Backlog == 0 && r.question.Load.Arrivals > 0:
 		goal = "to finish each delivery within " + Span(r.Within)
+	}
+	if start := fmt.Sprintf("to start %.10g%% of deliveries within %s", 100*r.Load.Confidence, Span(r.WaitGoal)); r.WaitGoal > 0 {
+		if goal = start + " and " + goal; r.Within == 0 {
+			goal = start
+		}
 	}
 	if r.Slots == 0 {
 		goal += " in a typical case"
@@ -103,7 +115,7 @@ func (r *Report) advice() string {
 // so that the caller can put a condition in front of it.
 func (r *Report) outcome() (lines []string) {
 	q, backlog := r.question, words.Count(r.Load.Backlog, "delivery", "deliveries")
-	end := fmt.Sprintf("about %s (%s: %s)", Short(r.End), r.percentile(), Short(r.LatestEnd))
+	end := fmt.Sprintf("about %s (%s: %s)", About(r.End), r.percentile(), About(r.LatestEnd))
 	switch {
 	case r.tooCloseToTell():
 		return []string{"deliveries arrive about as fast as workers finish them, so a backlog may never clear."}
@@ -115,11 +127,11 @@ func (r *Report) outcome() (lines []string) {
 		lines = append(lines, r.steadyWaits())
 	case q.Outage > 0:
 		lines = append(lines, fmt.Sprintf("catching up on the outage's %s takes %s.", backlog, end),
-			fmt.Sprintf("Deliveries wait up to %s until the lane has caught up.", Short(r.LongWait)))
+			fmt.Sprintf("Deliveries wait up to %s until the lane has caught up.", About(r.LongWait)))
 	case r.LongWait > 0:
 		lines = append(lines, fmt.Sprintf("the backlog of %s is gone in %s.", backlog, end),
 			fmt.Sprintf("New deliveries wait behind it for about %s, and for up to %s. "+
-				"To avoid that, give the backlog its own lane.", Short(r.UsualWait), Short(r.LongWait)))
+				"To avoid that, give the backlog its own lane.", About(r.UsualWait), About(r.LongWait)))
 	default:
 		lines = append(lines, fmt.Sprintf("%s in %s.",
 			words.Count(r.Load.Backlog, "delivery finishes", "deliveries finish"), end))
@@ -139,17 +151,22 @@ func (r *Report) steadyWaits() string {
 	case r.LongWait == 0:
 		return "deliveries start right away."
 	case r.UsualWait == 0:
-		return fmt.Sprintf("most deliveries start right away, and the %s wait is %s.", r.percentile(), Short(r.LongWait))
+		return fmt.Sprintf("most deliveries start right away, and the %s wait is %s.", r.percentile(), About(r.LongWait))
 	}
 	return fmt.Sprintf("the median wait is %s, and the %s wait is %s.",
-		Short(r.UsualWait), r.percentile(), Short(r.LongWait))
+		About(r.UsualWait), r.percentile(), About(r.LongWait))
 }
 
 // Shortfall explains why TooFewSlots is true, as the end of a sentence.
 func Shortfall(r *Report) string {
 	switch {
+	case r.Replay != nil:
+		return r.Replay.shortfall()
 	case r.endless:
 		return "the workers can't keep up"
+	case r.waitsTooLong():
+		_, long := r.waits()
+		return fmt.Sprintf("the %s wait is %s, and the goal is %s", r.percentile(), Short(long), Span(r.WaitGoal))
 	case r.Within == 0 || r.onlyLacksReserve():
 		return "the slots don't leave the recommended reserve"
 	}
@@ -176,6 +193,7 @@ func (q *Question) Command() string {
 	add(load.RateLimit > 0, "rate-limit", load.RateLimit)
 	add(q.Outage > 0, "outage", Span(q.Outage.Seconds()))
 	add(q.Within > 0, "within", Span(q.Within.Seconds()))
+	add(q.Wait > 0, "wait", Span(q.Wait.Seconds()))
 	add(true, "receiver-count", q.Receivers)
 	add(q.Processes > 1, "processes", q.Processes)
 	add(true, "lease", Span(load.Lease.Seconds()))

@@ -1,0 +1,199 @@
+package advice
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/sizing"
+)
+
+// DefaultWait is the goal of a replay, unless the question has one.
+const DefaultWait = 5 * time.Second
+
+const mostSlots = 1 << 30
+
+// Replay is the answer from recorded traffic. Long waits are at the confidence, which is the p99 by default.
+type Replay struct {
+	Goal    float64 `json:"wait_goal_seconds"`
+	Growth  float64 `json:"growth"`
+	Needed  int     `json:"slots_needed,omitempty"`      // missing if order or a limit alone misses the goal
+	Useful  int     `json:"useful_slots,omitempty"`      // in that case, the slots that add no more than the goal
+	Typical int     `json:"typical_day_slots,omitempty"` // the median of the days, if there are several
+
+	Slots     int       `json:"slots"` // that the following waits are for: the given, the running or the needed ones
+	UsualWait float64   `json:"usual_wait_seconds"`
+	LongWait  float64   `json:"long_wait_seconds"`
+	WorstWait float64   `json:"worst_wait_seconds"`
+	WorstAt   time.Time `json:"worst_at,omitzero"`
+	LimitWait float64   `json:"limit_wait_seconds"` // the long wait for order and limits alone
+
+	Today *Today `json:"today,omitempty"` // missing for a file
+
+	Deliveries int      `json:"deliveries"` // including the waiting and the expired ones
+	Waiting    int      `json:"waiting"`
+	Expired    int      `json:"expired"`
+	Retries    int      `json:"retries"` // including the runs after a deferral
+	Arrivals   float64  `json:"arrivals_per_second"`
+	Sampled    bool     `json:"sampled"`           // only the busiest periods were read
+	Periods    []Period `json:"periods,omitempty"` // missing if a file has no dates
+
+	question Question
+	trace    *traffic.Trace
+	demand   *traffic.Demand
+	worstAt  float64
+	limited  traffic.Receiver
+}
+
+// Period is a time that was replayed.
+type Period struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
+}
+
+// Today compares a lane's real wait with a replay for the slots that are running, without growth.
+type Today struct {
+	Slots     int       `json:"slots"` // if it is 0, there is nothing to compare
+	Measured  float64   `json:"measured_wait_seconds"`
+	Replayed  float64   `json:"replayed_wait_seconds"`
+	Disagrees bool      `json:"disagrees"`      // so don't rely on the needed slots
+	Since     time.Time `json:"since,omitzero"` // set if only the time since the newest worker started was compared
+}
+
+// NewReplay answers a question from a trace that has grown by a factor. Of the question's load, it only uses the slots,
+// the confidence and the rate limit, which replaces those of the receivers. running describes today's workers.
+func NewReplay(q Question, trace *traffic.Trace, growth float64, running Workers) (*Replay, error) {
+	share := q.Load.Confidence
+	switch _, _, _, err := q.Apply(q.Load.Workers, q.Load.Run, q.Load.CV); {
+	case err != nil:
+		return nil, err
+	case !(share > 0 && share < 1):
+		return nil, fmt.Errorf("confidence %g: %w", share, sizing.ErrInvalid)
+	case q.Load.Workers < 0 || q.Load.Workers > mostSlots:
+		return nil, fmt.Errorf("%d slots: %w", q.Load.Workers, sizing.ErrInvalid)
+	case !(q.Load.RateLimit >= 0) || math.IsInf(q.Load.RateLimit, 1):
+		return nil, fmt.Errorf("rate limit %g: %w", q.Load.RateLimit, sizing.ErrInvalid)
+	}
+	p := &Replay{
+		Goal: cmp.Or(q.Wait, DefaultWait).Seconds(), Growth: growth, Sampled: trace.Minutes != nil,
+		Waiting: trace.Count(traffic.Waiting), Expired: trace.Count(traffic.Expired), Retries: trace.Count(traffic.Retry),
+		question: q, trace: trace, demand: trace.Demand(growth, q.Load.RateLimit),
+	}
+	p.Deliveries, p.Arrivals = trace.Count(traffic.Started)+p.Waiting+p.Expired, p.demand.Rate()
+	if p.LimitWait, p.limited = p.demand.Limited(share); p.LimitWait <= p.Goal {
+		p.Needed = p.fewestSlots(p.demand)
+	}
+	if p.Needed == 0 {
+		p.Useful = p.fewestSlots(p.demand.AfterLimits())
+	}
+	p.Typical = p.typicalDay()
+	p.Slots = cmp.Or(q.Load.Workers, p.Needed, p.Useful, mostSlots)
+	waits := p.demand.Waits(q.replayed(p.Slots), share)
+	p.UsualWait, p.LongWait, p.WorstWait, p.worstAt = waits.Median, waits.Long, waits.Worst, waits.WorstAt
+	if !trace.Start.IsZero() {
+		for _, period := range trace.Periods {
+			p.Periods = append(p.Periods, Period{trace.At(period.From), trace.At(period.To)})
+		}
+		if p.WorstWait > 0 {
+			p.WorstAt = trace.At(p.worstAt)
+		}
+	}
+	if trace.Lane != "" {
+		p.Today = p.compare(running)
+	}
+	return p, nil
+}
+
+// WithReplay returns a report that takes its slots and waits from a replay. Without a forecast, as for a file, it has
+// nothing else.
+func WithReplay(forecast *Report, p *Replay) *Report {
+	r := Report{question: p.question}
+	if forecast != nil {
+		r = *forecast
+	}
+	r.Replay, r.forecast = p, forecast
+	r.WaitGoal, r.Slots, r.UsualWait, r.LongWait = p.Goal, p.Needed, p.UsualWait, p.LongWait
+	return &r
+}
+
+// replayed describes that many slots for a replay.
+func (w Workers) replayed(slots int) traffic.Slots {
+	two := Workers{Receivers: min(2, w.Receivers), Processes: w.Processes}
+	return traffic.Slots{
+		All: slots, BesideIdle: two.usable(slots), OneReceiver: w.usable(slots), Processes: w.Processes, Receivers: w.Receivers,
+	}
+}
+
+// fewestSlots returns the slots that meet the goal, or 0 if no number does.
+func (p *Replay) fewestSlots(d *traffic.Demand) int {
+	meets := func(slots int) bool { return d.Meets(p.question.replayed(slots), p.question.Load.Confidence, p.Goal) }
+	enough := 1
+	for ; !meets(enough); enough *= 2 {
+		if enough == mostSlots {
+			return 0
+		}
+	}
+	least := enough/2 + 1
+	return least + sort.Search(enough-least, func(i int) bool { return meets(least + i) })
+}
+
+// typicalDay returns the slots that meet the goal on half of the days, or 0.
+func (p *Replay) typicalDay() int {
+	days := p.demand.Days()
+	if len(days) < 2 {
+		return 0
+	}
+	var needed []int
+	for _, day := range days {
+		if slots := p.fewestSlots(day); slots > 0 {
+			needed = append(needed, slots)
+		}
+	}
+	slices.Sort(needed)
+	if middle := (len(days) - 1) / 2; middle < len(needed) {
+		return needed[middle]
+	}
+	return 0
+}
+
+// compare checks the replay against reality. The history doesn't say how many slots there used to be. So if the whole
+// period disagrees, it is enough that the time of today's workers agrees.
+func (p *Replay) compare(running Workers) *Today {
+	const enoughDeliveries = 100
+	q := p.question
+	slots := running.replayed(max(1, q.Running))
+	whole := p.trace.Compare(slots, q.Load.Confidence, 0)
+	if q.Running == 0 {
+		return &Today{Measured: whole.Measured}
+	}
+	if changed := p.trace.SlotsSince.Sub(p.trace.Start).Seconds(); changed > 0 && p.disagrees(whole) {
+		recent := p.trace.Compare(slots, q.Load.Confidence, changed)
+		if recent.Deliveries >= enoughDeliveries && !p.disagrees(recent) {
+			return &Today{Slots: q.Running, Measured: recent.Measured, Replayed: recent.Replayed, Since: p.trace.SlotsSince}
+		}
+	}
+	return &Today{Slots: q.Running, Measured: whole.Measured, Replayed: whole.Replayed, Disagrees: p.disagrees(whole)}
+}
+
+// disagrees allows for a quarter, and for the time that relays and Asynq's servers take to poll, unless the goal doesn't.
+func (p *Replay) disagrees(c traffic.Comparison) bool {
+	const polling = 1.5 // seconds
+	return math.Abs(c.Measured-c.Replayed) > max(c.Measured/4, min(polling, p.Goal))
+}
+
+func (p *Replay) isDoubtful() bool { return p.Today != nil && p.Today.Disagrees }
+
+// misses reports whether the given or running slots miss the goal.
+func (p *Replay) misses() bool {
+	return p.LongWait > p.Goal || (p.Today != nil && p.question.Load.Workers == 0)
+}
+
+// Inconclusive reports whether a goal for the wait can't be checked, because the replay disagrees with reality about it.
+func Inconclusive(r *Report) bool {
+	p := r.Replay
+	return p != nil && p.question.Wait > 0 && p.isDoubtful() && p.misses() != (p.Today.Measured > p.Goal)
+}

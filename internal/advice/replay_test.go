@@ -1,0 +1,81 @@
+package advice
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/sizing"
+)
+
+// Each day, 100 runs of a second are due at once, and 5 slots run them. The 99th starts after 98 ÷ slots whole seconds.
+func TestAdviceFromAReplay(t *testing.T) {
+	t.Parallel()
+	type trace = traffic.Trace
+	each := func(change func(*traffic.Job)) func(*trace, *Question) {
+		return func(tr *trace, _ *Question) {
+			for i := range tr.Jobs {
+				change(&tr.Jobs[i])
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		change      func(*trace, *Question)
+		growth      float64
+		slots       int
+		first, also string
+	}{
+		"bursts":      {slots: 17, first: "With 17 slots, 99%", also: "measured p99 wait was 19s, and the replay gives 19s"},
+		"growth":      {growth: 2, slots: 33, first: "At 2 times", also: "the replay gives 19s"},
+		"spare slots": {change: func(_ *trace, q *Question) { q.Receivers, q.Running = 3, 6 }, slots: 19, first: "With 19", also: "2 of the 19"},
+		"a pause":     {change: each(func(j *traffic.Job) { j.Waited += 60 }), slots: 17, first: "The replay doesn't match"},
+		"a limit": {
+			change: func(tr *trace, _ *Question) { tr.Receivers[0].Rules.Limit.Concurrency = 5 },
+			first:  "No number of slots", also: "the limit of mail alone causes a wait of 19s",
+		},
+		"a rate": {change: func(tr *trace, _ *Question) { tr.Receivers[0].Rules.Limit.Rate = 5 }, first: "No number", also: "of 19s"},
+		"order": {change: func(tr *trace, _ *Question) {
+			tr.Receivers[0].Rules.Ordered = true
+			for i := range tr.Jobs {
+				tr.Jobs[i].Key = int32(1 + i%5)
+			}
+		}, first: "No number of slots", also: "the order of mail alone causes a wait of 19s"},
+		"an import": {change: func(tr *trace, _ *Question) {
+			for i := range 600 {
+				tr.Jobs = append(tr.Jobs, traffic.Job{Due: day + 9*hour, Run: 1, Waited: float64(i / 5)})
+			}
+		}, slots: 99, first: "With 99", also: "Friday, Jan 2 at 09:00 UTC, with a wait of 1m59s|A typical day needs 17 slots"},
+		"workers were added": {change: func(tr *trace, q *Question) {
+			tr.SlotsSince, q.Running = start.Add(48*time.Hour), 100
+			for i := 200; i < 300; i++ {
+				tr.Jobs[i].Waited = 0
+			}
+		}, slots: 17, first: "With 17", also: "Since your newest worker started"},
+	} {
+		tr := &trace{Start: start, Length: 3 * day, Lane: "mail", Receivers: []traffic.Receiver{{Name: "mail"}}}
+		for i := range 300 {
+			tr.Jobs = append(tr.Jobs, traffic.Job{Due: hour + day*float64(i/100), Run: 1, Waited: float64(i % 100 / 5)})
+		}
+		q := Question{Load: sizing.NewLoad(0), Running: 5}
+		if c.change != nil {
+			c.change(tr, &q)
+		}
+		q.Load.Workers = q.Running
+		p, err := NewReplay(q, tr, cmp.Or(c.growth, 1), q.Workers)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		r := WithReplay(nil, p)
+		text := strings.Join(r.Paragraphs()[0], "\n")
+		for also := range strings.SplitSeq(c.also, "|") {
+			if r.Slots != c.slots || !strings.HasPrefix(text, c.first) || !strings.Contains(text, also) {
+				t.Errorf("%s: want %d slots, %q and %q, got %d:\n%s", name, c.slots, c.first, also, r.Slots, text)
+			}
+		}
+		if sheet, err := SheetOf(r, ""); err != nil || strings.Contains(sheet.SVG(), "NaN") {
+			t.Errorf("%s: the charts are broken: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package web
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/internal/text/escape"
+)
+
+// replayInputs are the sliders that apply to recorded traffic. Any other one describes a load by its averages.
+var replayInputs = []string{"workers", "wait", "growth", "receiver_count", "processes"}
+
+// asksForReplay reports whether the URL is about the lane's recorded traffic.
+func (r *request) asksForReplay() bool {
+	has := func(name string) bool { return r.FormValue(name) != "" }
+	if slices.ContainsFunc(sliders, func(s slider) bool { return has(s.Name) && !slices.Contains(replayInputs, s.Name) }) {
+		return false
+	}
+	if question := questionParam.of(r); question != "" {
+		return question == "today" || question == "growth"
+	}
+	return has("wait") || has("since") || (!r.api && len(r.given) == 0)
+}
+
+// sharedTrace keeps a large trace for a minute, so that neither a slider nor the page's refresh reads it again.
+type sharedTrace struct{ *traffic.Trace }
+
+func (t sharedTrace) lifetime() time.Duration {
+	const large = 10_000 // jobs
+	if t.Trace != nil && (len(t.Jobs) > large || t.Minutes != nil) {
+		return time.Minute
+	}
+	return 0
+}
+
+// readTraffic sets the lane's trace if it is needed. Unless the URL names a period, too few runs are no error.
+func (r *request) readTraffic(lane *lanePage, now time.Time) error {
+	period := r.FormValue("since")
+	if period != "" && !r.asksForReplay() {
+		return refuse("since replays what happened, but the other parameters describe another load: remove one")
+	}
+	if !r.api && !r.asksForReplay() {
+		return nil
+	}
+	since, err := r.since(now, time.Time{})
+	if err != nil {
+		return err
+	}
+	found, err := r.traces.get(r.Context(), question{address: lane.Name() + "?" + period}, func() (any, error) {
+		trace, err := traffic.OfLane(r.Context(), r.Store, lane.Name(), since)
+		return sharedTrace{trace}, err
+	})
+	switch tooFew := errors.Is(err, traffic.ErrTooFew); {
+	case err == nil:
+		lane.trace = found.(sharedTrace).Trace
+	case period != "" && tooFew:
+		return refuse("%w", err)
+	case !tooFew:
+		return err
+	}
+	return nil
+}
+
+// replay answers the form from the lane's trace. The lane's own advice is always for today's slots and traffic.
+func (l *lanePage) replay(measured advice.Question, forAPI bool) (err error) {
+	form, today := l.Form, measured
+	today.Load.RateLimit, today.Wait = 0, form.seconds("wait") // the trace has the receivers' own limits
+	var replay *advice.Replay
+	if form.Replays {
+		q, growth := today, form.value("growth")
+		q.Load.Workers = l.Plan.Workers
+		if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
+			q.Receivers, q.Processes = receivers, int(form.value("processes"))
+		}
+		if replay, err = advice.NewReplay(q, l.trace, growth, measured.Workers); err != nil {
+			return refuse("%w", err)
+		}
+		l.Plan.Advice, l.Plan.Command = advice.WithReplay(l.Plan.Advice, replay), l.replayCommand(q, measured)
+		form.reachSlots(replay.Needed)
+		if growth != 1 || q.Load.Workers != today.Load.Workers || q.Workers != today.Workers {
+			replay = nil
+		}
+	}
+	if replay == nil && forAPI {
+		replay, err = advice.NewReplay(today, l.trace, 1, measured.Workers)
+	}
+	if replay != nil && l.Advice != nil {
+		l.Advice = advice.WithReplay(l.Advice, replay)
+	}
+	return err
+}
+
+func (l *lanePage) replayCommand(q, measured advice.Question) string {
+	text := "bridge size --live --lane " + escape.Shell(l.Name())
+	add := func(applies bool, flag string, value any) {
+		if applies {
+			text += fmt.Sprintf(" --%s %v", flag, value)
+		}
+	}
+	add(q.Wait > 0, "wait", advice.Span(q.Wait.Seconds()))
+	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
+	add(l.Form.value("growth") != 1, "growth", l.Form.value("growth"))
+	add(q.Load.Workers != measured.Running, "slots", q.Load.Workers)
+	add(q.Receivers > 1 || q.Receivers != measured.Receivers, "receiver-count", q.Receivers)
+	add(max(1, q.Processes) != max(1, measured.Processes), "processes", q.Processes)
+	return text
+}
