@@ -85,7 +85,7 @@ SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 SOAK = $(TEST) -tags soak -count 1 -timeout $$((2 * $(LONGER)))h $(ARGS)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss incident soak soak-race soak-long soak-random macos matrix services services-stop
+.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random macos matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
 build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest macos soak-long soak-random: export GOGC ?= 400
@@ -189,6 +189,9 @@ bench-flow: ## measure order, limits and fairness against their goals (ARGS=-h l
 
 bench-loss: ## count committed orders whose task never runs, with plain Asynq and the Outbox (ARGS=-h lists the options)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/loss $(ARGS)
+
+bench-replay: ## compare the planner's forecast for a CSV file with real workers (ARGS='-speed 10 FILE')
+	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/replay $(ARGS)
 
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
