@@ -48,7 +48,7 @@ func startAsynq(s *site, st store.Store, collector *metrics.Collector) (stop fun
 	}
 	mux := hibiken.NewServeMux()
 	mux.HandleFunc("mail", func(context.Context, *hibiken.Task) error { return nil })
-	server := hibiken.NewServerFromRedisClient(redis.Client, config)
+	server := outbox.NewServerFromRedisClient(redis.Client, config)
 	s.ok(server.Start(outbox.Handler(mux)))
 	return s.run(server.Shutdown, outbox)
 }
