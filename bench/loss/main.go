@@ -67,7 +67,7 @@ func run(ctx context.Context, o options, chosen []string, out io.Writer) (trials
 		}
 		loaded.Wait()
 	}
-	fmt.Fprintln(out, "waiting for the recovery of tasks, which takes about three minutes after a kill")
+	fmt.Fprintln(out, "waiting for the recovery of tasks, which can take three minutes after a kill of a shop or Redis")
 	ended.Wait()
 	return trials, report(out, trials)
 }
