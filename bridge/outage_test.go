@@ -2,6 +2,7 @@ package bridge_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/soak"
@@ -166,6 +168,15 @@ func (p *publisher) wantProblem(parts ...string) ops.Problem {
 	return problems[0]
 }
 
+func (p *publisher) wantShown(id int64, part string) {
+	p.Helper()
+	d, err := ops.Delivery(p.Context(), p.st, id, false)
+	p.ok(err)
+	if !strings.Contains(d.Text, part) {
+		p.Errorf("%q lacks %q", d.Text, part)
+	}
+}
+
 func (p *publisher) cause() ops.Cause {
 	p.Helper()
 	causes, err := ops.Errors(p.Context(), p.st, p.began)
@@ -183,6 +194,7 @@ func TestOutageIsReportedAndEndsByItself(t *testing.T) {
 		p.post(100, "", 20)
 		time.Sleep(time.Second)
 		p.wantOK()
+		p.wantShown(1, "its destination is unavailable")
 		db.Advance(10 * time.Minute)
 		time.Sleep(time.Until(p.back) - time.Second)
 		found := p.wantProblem("has been unavailable since", "100 deliveries", errBrokerDown.Error(), "bridge errors")
@@ -257,6 +269,22 @@ func TestOutages(t *testing.T) {
 		p.feed(60, 200*time.Millisecond)
 		p.wantDoneWithin(50 * time.Second)
 	})
+	run("the worker that parked them is gone", 0, once, func(p *publisher) {
+		p.answer = func(_ posting, d *waybill.Delivery) error {
+			if d.DeferredAt.IsZero() {
+				return waybill.Snooze(time.Hour)
+			}
+			return nil
+		}
+		p.start()
+		p.post(10, "", 1)
+		time.Sleep(time.Second)
+		// The probe that the other worker left behind is too young to wake the rest.
+		p.db.Exec(`UPDATE #history SET deferred_as = 'unavailable'`)
+		p.db.Exec(`UPDATE #delivery SET deferred_as = 'unavailable', deferred_at = ` + p.db.Time(p.began.Add(-time.Hour)) + ` WHERE id > 1`)
+		p.db.Exec(`UPDATE #delivery SET available_at = deferred_at WHERE id = 1`)
+		p.wantDoneWithin(soon)
+	})
 	run("a restart loses the probe", outage, orderedPostings(), func(p *publisher) {
 		stop := p.start()
 		p.post(60, "", 20)
@@ -277,6 +305,42 @@ func TestOutages(t *testing.T) {
 		p.start()
 		p.post(60, "", 20)
 		p.wantDoneWithin(soon)
+	})
+	for _, outage := range []time.Duration{100 * time.Second, 110 * time.Second, 120 * time.Second} {
+		run(fmt.Sprint("requests hang during ", outage), outage, once, func(p *publisher) {
+			p.answer = func(posting, *waybill.Delivery) error {
+				err := unavailableIf(p.isDown())
+				if err != nil {
+					time.Sleep(30 * time.Second)
+				}
+				return err
+			}
+			p.start()
+			p.post(10, "", 1)
+			time.Sleep(40 * time.Second)
+			// In a long outage, only probes run.
+			p.db.Exec(`UPDATE #delivery SET deferred_at = ` + p.db.Time(p.began.Add(-time.Hour)))
+			p.db.Exec(`UPDATE #delivery SET available_at = ` + p.db.Time(p.began.Add(time.Hour)) + ` WHERE status = 'pending'`)
+			time.Sleep(time.Until(p.back) + 12*time.Second)
+			p.wantRows("delivery", 0, 4) // those that still hang
+			p.wantDoneWithin(40 * time.Second)
+		})
+	}
+	run("the destination sheds load", 0, once, func(p *publisher) {
+		var acceptedAt time.Time
+		p.answer = func(posting, *waybill.Delivery) error {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			full := time.Since(acceptedAt) < 200*time.Millisecond && time.Since(p.began) < 40*time.Second
+			if !full {
+				acceptedAt = time.Now()
+			}
+			return unavailableIf(full)
+		}
+		p.start()
+		p.post(200, "", 1)
+		p.wantDoneWithin(38*time.Second + soon)
+		p.wantRows("history WHERE outcome = 'deferred'", 190, 8*200)
 	})
 	run("the destination flaps", 80*time.Second, once, func(p *publisher) {
 		p.answer = func(posting, *waybill.Delivery) error {
@@ -408,11 +472,15 @@ func TestSnoozeOnlyDelaysItsDelivery(t *testing.T) {
 				stop := p.start()
 				p.post(10, "", 10)
 				p.wantDoneWithin(2 * time.Second)
+				p.wantShown(1, "its receiver has snoozed it until")
 				snoozed := map[string]int{"unordered": 2, "ordered": 1}[name]
 				for hours := range 2 {
 					db.Advance(40 * time.Minute)
 					time.Sleep(12 * time.Second)
 					p.wantOK()
+					if r := p.status().Receivers[0]; r.Ready > 0 || !r.Oldest.IsZero() {
+						t.Errorf("an autoscaler or an alert would act on %+v", r)
+					}
 					p.wantRows("history WHERE deferred_as = 'snoozed' AND attempts = 0", (hours+1)*snoozed, (hours+1)*snoozed)
 				}
 				stop()
@@ -421,6 +489,35 @@ func TestSnoozeOnlyDelaysItsDelivery(t *testing.T) {
 					t.Errorf("half an hour after the snooze, the age is %.0f s with the problems %+v", report.OldestOwed, report.Problems)
 				}
 			})
+		})
+	}
+}
+
+func TestWaitingRollsBackAndKeepsItsBatchOpen(t *testing.T) {
+	t.Parallel()
+	for name, wait := range map[string]error{"Unavailable": unavailableIf(true), "Snooze": waybill.Snooze(5 * time.Second)} {
+		bubble.Run(t, name, func(t *testing.T) {
+			m, back := newMailer(t, stores.SQLite(t)), time.Now().Add(15*time.Second)
+			waybill.Declare[posting](m.reg, "posting")
+			waybill.OnTx(m.reg, "book", func(ctx context.Context, tx *sql.Tx, _ posting) error {
+				if _, err := tx.ExecContext(ctx, `INSERT INTO waybill_booked VALUES (1)`); err != nil || time.Now().After(back) {
+					return err
+				}
+				return wait
+			}, waybill.Options{MaxAttempts: 1})
+			completed := m.on("report", "booked", 0, waybill.Options{})
+			m.run(local.New(), 10)
+			m.db.Exec(`CREATE TABLE #booked (n integer)`)
+			members := m.fire(30, posting{})
+			_, tx := m.db.Begin(m.st)
+			_, err := batch.Start(t.Context(), m.st, waybill.FromSQL(tx), mail("booked", ""), members)
+			m.ok(errors.Join(err, tx.Commit()))
+			for done := range 2 {
+				time.Sleep(12 * time.Second)
+				if rows := m.db.Count("booked"); rows != 30*done || completed.Load() != int64(done) {
+					t.Errorf("got %d rows and %d completion events, want %d and %d", rows, completed.Load(), 30*done, done)
+				}
+			}
 		})
 	}
 }

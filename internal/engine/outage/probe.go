@@ -16,6 +16,8 @@ const (
 	// probes is how many deliveries a round wakes. Those that are still under way in any worker count too, so that a
 	// destination that hangs doesn't fill the slots.
 	probes = 3
+	// hangingProbes is the limit if failures are slow. It includes the probe that becomes due by itself.
+	hangingProbes = probes + 1
 	// probeRest is how long a delivery is passed over after a run, because it may be one that never succeeds.
 	probeRest = 10 * time.Second
 )
@@ -66,8 +68,21 @@ func (to *destination) probe() (found bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	_, err = to.table.Wake(to.stopping, parked, chooseProbes(sample, probes-underWay, parked.Now))
-	return len(sample)+underWay > 0, err
+	_, err = to.table.Wake(to.stopping, parked, chooseProbes(sample, to.probesDue(underWay, parked.Now), parked.Now))
+	return len(sample)+underWay.Count > 0, err
+}
+
+// probesDue spreads out probes that hang. If they started together, nothing would be tried until their timeout.
+func (to *destination) probesDue(underWay deferral.UnderWay, now time.Time) int {
+	to.mu.Lock()
+	defer to.mu.Unlock()
+	switch {
+	case to.failureTook <= 2*probeEvery:
+		return probes - underWay.Count
+	case underWay.Count < hangingProbes && now.Sub(underWay.Newest).Abs() >= to.failureTook/hangingProbes:
+		return 1
+	}
+	return 0
 }
 
 // chooseProbes picks each of up to n deliveries by another rule, because any one rule could keep picking deliveries that

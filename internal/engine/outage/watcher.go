@@ -58,6 +58,7 @@ type destination struct {
 	hasParked      bool      // since the last probes
 	shortWaitAt    time.Time // when a delivery last got the wait of a probe
 	succeededAt    time.Time
+	failureTook    time.Duration // the last unavailable run
 	blips, outages recovery
 }
 
@@ -127,6 +128,7 @@ func (w *Watcher) Wait(d *waybill.Delivery, took time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	to, lasted := w.destinationOf(d.Receiver), deferredFor(d)
+	to.failureTook = took
 	wait := min(max(parkFactor*lasted, shortestPark), longestPark)
 	switch gap := to.probeGap(); {
 	case time.Since(to.shortWaitAt) >= gap+took:

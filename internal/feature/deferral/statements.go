@@ -47,7 +47,7 @@ func (d dialect) statements() *statements {
 	return &statements{
 		parkedReceivers: `SELECT DISTINCT receiver FROM ` + d.retrying + ` AND ` + isUnavailable,
 		sample:          bothEnds(`id, target, deferred_at, taken_at`, retrying+` AND `+isParked),
-		underWay:        `SELECT count(*) FROM ` + claimed + ` AND ` + isUnavailable,
+		underWay:        `SELECT count(*), max(claimed_at) FROM ` + claimed + ` AND ` + isUnavailable,
 		next: `
 SELECT id FROM ` + retrying + ` AND ` + isParked + ` AND deferred_at > @since AND taken_at <= @before
  ORDER BY available_at LIMIT @limit`,

@@ -50,17 +50,24 @@ func (t Table) ParkedReceivers(ctx context.Context) ([]string, error) {
 	return sqldb.Find(ctx, t.db.Searching(), "look for outages", scan.One[string], t.sql().parkedReceivers)
 }
 
-// Sample returns the first and the last deliveries of a range, and how many woken ones are queued or running.
-func (t Table) Sample(ctx context.Context, of Range) (parked []Parked, underWay int, err error) {
+// UnderWay describes the woken deliveries that are queued or running.
+type UnderWay struct {
+	Count  int
+	Newest time.Time // the latest claim, or zero
+}
+
+// Sample returns the first and the last deliveries of a range.
+func (t Table) Sample(ctx context.Context, of Range) (parked []Parked, underWay UnderWay, err error) {
 	read := func(r scan.Row, p *Parked) error {
 		return r.Scan(&p.ID, &p.Target, scan.Time(&p.DeferredAt), scan.Time(&p.TriedAt))
 	}
-	var counts []int
+	count := func(r scan.Row, u *UnderWay) error { return r.Scan(&u.Count, scan.Shown(&u.Newest)) }
+	var counts []UnderWay
 	err = t.db.PlannedForArgs().Read(ctx,
 		sqldb.Query(&parked, read, t.sql().sample, of.args()),
-		sqldb.Query(&counts, scan.One[int], t.sql().underWay, named.Args{"receiver": of.Receiver.Key}))
+		sqldb.Query(&counts, count, t.sql().underWay, named.Args{"receiver": of.Receiver.Key}))
 	if err != nil {
-		return nil, 0, fmt.Errorf("read the waiting deliveries: %w", err)
+		return nil, UnderWay{}, fmt.Errorf("read the waiting deliveries: %w", err)
 	}
 	return parked, counts[0], nil
 }

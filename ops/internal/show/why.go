@@ -149,7 +149,7 @@ func describeDeferral(as store.Deferral) string {
 	case store.Snoozed:
 		return "its receiver has snoozed it until"
 	case store.Unavailable:
-		return "its destination is unavailable, so it will run again by"
+		return "its destination is unavailable, so it will run again as soon as that is back, and no later than"
 	}
 	return "the destination asked Waybill to wait, so it will run again at"
 }
