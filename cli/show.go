@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -215,7 +216,11 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 	fmt.Fprintln(out)
 	table := newTable(6, "ATTEMPT", "TIME (UTC)", "TOOK", "WORKER", "OUTCOME", "ANSWER")
 	done := d.Done
-	for _, attempt := range d.History {
+	for attempt, leftOut := range phrase.ShownAttempts(d.History) {
+		outcome := cmp.Or(string(attempt.DeferredAs), attempt.Outcome)
+		if leftOut > 0 {
+			table.add("-", "-", "-", "-", outcome, fmt.Sprintf("%d more runs, which --json lists", leftOut))
+		}
 		for len(done) > 0 && done[0].At.Before(attempt.EndedAt) {
 			addDone(table, done[0])
 			done = done[1:]
@@ -229,7 +234,7 @@ func (a *app) printDelivery(out io.Writer, d *ops.DeliveryDetails) {
 			took, worker = ops.Span(attempt.EndedAt.Sub(attempt.TakenAt)), ops.ProcessName(attempt.Worker)
 		}
 		ended := attempt.EndedAt.Format(time.DateTime)
-		table.add(attempt.Attempts, ended, took, worker, attempt.Outcome, cmp.Or(attempt.Error, attempt.Answer, "-"))
+		table.add(attempt.Attempts, ended, took, worker, outcome, cmp.Or(attempt.Error, attempt.Answer, "-"))
 	}
 	for _, action := range done {
 		addDone(table, action)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	hibiken "github.com/hibiken/asynq"
+	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
@@ -305,4 +307,24 @@ func TestShowEventWithManyDeliveries(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestShowFoldsTheRunsOfAnOutage(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	history := slices.Repeat([]store.Attempt{{Outcome: "deferred", DeferredAs: store.Unavailable}}, 50)
+	(&app{root: &cobra.Command{Use: "bridge"}}).printDelivery(&out, &ops.DeliveryDetails{History: history})
+	if got := out.String(); strings.Count(got, "unavailable") != 3 || !strings.Contains(got, "48 more runs") {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
+func TestErrorsNameABrokenWorkerOnce(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	cause := ops.Cause{ErrorCount: store.ErrorCount{Receiver: "mail"}, Worker: "web-3"}
+	printCauses(&out, []ops.Cause{cause, cause}, "", time.Now())
+	if strings.Count(out.String(), "failures of mail were on the worker web-3") != 1 {
+		t.Errorf("got:\n%s", &out)
+	}
 }

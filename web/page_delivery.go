@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -72,6 +73,7 @@ type moment struct {
 	Attempt *store.Attempt
 	Said    string // answer or error of the attempt
 	Same    bool   // the attempt before had the same error
+	LeftOut int    // how many runs like this one came just before it
 	Done    *ops.Done
 }
 
@@ -81,11 +83,10 @@ func moments(d *Delivery) (all []moment) {
 		all = append(all, moment{At: d.Done[i].At, Done: &d.Done[i]})
 	}
 	lastError := ""
-	for i := range d.History {
-		attempt := &d.History[i]
+	for attempt, leftOut := range phrase.ShownAttempts(d.History) {
 		all = append(all, moment{
 			At: attempt.EndedAt, Attempt: attempt, Said: cmp.Or(attempt.Error, attempt.Answer),
-			Same: attempt.Error != "" && attempt.Error == lastError,
+			Same: attempt.Error != "" && attempt.Error == lastError, LeftOut: leftOut,
 		})
 		lastError = attempt.Error
 	}

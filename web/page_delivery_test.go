@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"strings"
 	"testing"
@@ -60,5 +61,21 @@ func TestAReplacedDeliveryLinksToTheNewerOne(t *testing.T) {
 		if !strings.Contains(got.body, `href="../delivery/2"`) || strings.Contains(got.body, "Send again") {
 			t.Errorf("the page has no link to delivery 2, or offers to send the old one:\n%s", got.body)
 		}
+	})
+}
+
+func TestTimelineFoldsSnoozesAndOutages(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		runs := 0
+		b.store.Info().Registry.Add(waybill.Receiver{Key: "sync", Event: "changed", Run: func(context.Context, *waybill.Delivery) error {
+			runs++
+			return []error{waybill.Snooze(time.Second), waybill.Unavailable(errors.New("no route")), nil}[runs/6]
+		}})
+		b.fire(1, waybill.Event{Name: "changed", Payload: []byte("{}")})
+		b.work()
+		time.Sleep(90 * time.Second)
+		b.shows(b.get("oscar", "delivery/1"), 200,
+			"Snoozed", "(3 similar runs", "Destination unavailable", "(4 similar runs", "Attempt 1 succeeded")
+		b.shows(b.get("oscar", "errors"), 200, "no route")
 	})
 }
