@@ -93,7 +93,7 @@ type Target struct {
 	UniqueKeys []string
 }
 
-// Options control how a receiver runs. Pass them to [On], [OnTx] or [OnEach]. Every field is optional.
+// Options control how a receiver runs. Pass them to [On], [OnTx], [OnEach] or [OnMany]. Every field is optional.
 type Options struct {
 	// Lane selects the receiver's queue. Give urgent receivers their own lane, so that they don't wait behind bulk
 	// work. Defaults to "default".
@@ -142,6 +142,9 @@ type Options struct {
 	//   - Decode does not refuse an original event with a newer version than this program declares. Compare
 	//     Failure.EventVersion if only a newer release can read it.
 	OnFailure string
+	// MaxEvents is the most events that an [OnMany] receiver gets in one call, up to 10,000. A call with several events
+	// also has at most 4 MB of payloads and headers. Defaults to 100. Other receivers can't set it.
+	MaxEvents int
 }
 
 const (
@@ -170,6 +173,7 @@ type Receiver struct {
 
 	takes     reflect.Type   // nil unless the receiver decodes its events
 	versions  map[string]int // the newest one that it can decode, by event
+	takesMany bool           // it was declared with OnMany
 	keyed     bool           // Targets calls Flow.Key
 	decoder   *Registry      // has the event types for Flow.Key
 	renamedTo string         // the current key, if Key is a former one
@@ -234,7 +238,7 @@ func (r *Receiver) check() error {
 	case r.ExpiresAfter < 0:
 		return fmt.Errorf("expiry time %s is negative", r.ExpiresAfter)
 	}
-	return cmp.Or(r.Backoff.check(), r.checkFlow(), r.checkSubscription(), r.checkOnFailure())
+	return cmp.Or(r.Backoff.check(), r.checkFlow(), r.checkMany(), r.checkSubscription(), r.checkOnFailure())
 }
 
 func (r *Receiver) checkSubscription() error {

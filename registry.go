@@ -73,6 +73,7 @@ func (r *Registry) add(receiver Receiver) {
 		r.fail(fmt.Errorf("receiver %q: %w", receiver.Key, err))
 		return
 	}
+	receiver.gatherByKey()
 	receiver.bindKey(r)
 	r.insert(&receiver)
 }

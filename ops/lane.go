@@ -109,7 +109,9 @@ func measureLane(
 	running.removeLimited(receivers)
 	running.findLimited(receivers)
 	running.findShortOfConnections(now, receivers)
-	running.Arrivals = now.SteadyArrivals(read.Where(receivers, running.plansFor))
+	running.Arrivals = now.SteadyArrivals(read.Where(receivers, func(r *read.Receiver) bool {
+		return running.plansFor(r) && !r.TakesMany() // more events only make its calls larger
+	}))
 	running.Workers, running.Receivers = lane.Workers, len(receivers)
 	running.QuickRecovery = lane.Workers > 0
 	for _, process := range now.Processes {
@@ -139,6 +141,7 @@ func measureLane(
 			return running, err
 		}
 	}
+	running.countCalls(receivers)
 	if depther := ability.Declared[backend.Depther](queue); depther != nil && lane.AsynqQueue == "" { // an Outbox has its own Redis
 		asking, cancel := context.WithTimeout(ctx, read.QueueTimeout)
 		defer cancel()
@@ -148,6 +151,18 @@ func measureLane(
 	}
 	running.Now, err = st.Now(ctx)
 	return running, err
+}
+
+// countCalls replaces the deliveries of waybill.OnMany receivers with their calls, because those are what needs a slot.
+func (m *Measurement) countCalls(receivers []*read.Receiver) {
+	for _, r := range read.Where(receivers, (*read.Receiver).TakesMany) {
+		m.Attempts = slices.DeleteFunc(m.Attempts, func(a store.Attempt) bool { return a.Receiver == r.Key && a.TakenAt.IsZero() })
+		for i := range m.Counts {
+			if count := &m.Counts[i]; count.Receiver == r.Key && count.Status == waybill.Pending {
+				count.Rows = count.Later + r.RunsFor(count.Rows-count.Later)
+			}
+		}
+	}
 }
 
 // plansFor reports whether a forecast includes a receiver's deliveries. It leaves out those that slots can't speed up.
@@ -191,7 +206,12 @@ func (m *Measurement) findShortOfConnections(now *read.Backlog, receivers []*rea
 }
 
 func (m *Measurement) findLimited(receivers []*read.Receiver) {
-	work := func(r *read.Receiver) float64 { return float64(r.Due-r.Waits.Held) + r.DonePerMinute }
+	work := func(r *read.Receiver) float64 {
+		if r.TakesMany() {
+			return float64(r.RunsFor(r.Due - r.Waits.Held + int64(r.DonePerMinute)))
+		}
+		return float64(r.Due-r.Waits.Held) + r.DonePerMinute
+	}
 	all := 0.0
 	for _, r := range receivers {
 		all += work(r)
@@ -203,7 +223,7 @@ func (m *Measurement) findLimited(receivers []*read.Receiver) {
 		rules := r.Flow.Rules
 		waitsForKeys := r.IsLimited() && r.Flow.Wait.Reason == "" && (rules.Ordered || !rules.PerKey.None())
 		if !waitsForKeys && (len(receivers) == 1 || work(r) > 0.9*all || (r.IsLimited() && work(r) > all/2)) {
-			m.Limited.Receiver, m.Limited.Due = r.Key, int(r.Due-r.Waits.Held)
+			m.Limited.Receiver, m.Limited.Due = r.Key, int(r.RunsFor(r.Due-r.Waits.Held))
 			m.Limited.Limit = waybill.Limit{Concurrency: rules.Limit.Concurrency, Rate: rules.Limit.Rate, Per: time.Second}
 		}
 	}

@@ -34,26 +34,32 @@ func Run(t testing.TB, reg *waybill.Registry, key string, event any, target ...s
 		t.Fatalf("run %s: got %d targets: pass one if the receiver is declared with targets, else none",
 			key, len(target))
 	}
-	plan, err := reg.Plan(waybill.Suppress(t.Context(), "a test runs one receiver"), event)
-	if err == nil {
-		err = receiver.Accepts(plan.Event)
-	}
-	if err == nil && keyed {
-		var found []waybill.Target
-		if found, err = receiver.Targets(t.Context(), plan.Event); err == nil {
-			target = []string{found[0].Name}
-		}
-	}
-	if err != nil {
-		t.Fatalf("run %s: %v", key, err)
-	}
-	d := newDelivery(receiver, plan.Event)
+	d := deliveryOf(t, reg, receiver, event)
 	if len(target) > 0 {
 		d.Target = target[0]
 	}
 	ctx, cancel := context.WithTimeoutCause(t.Context(), receiver.Timeout, waybill.ErrTimeout)
 	defer cancel()
 	return receiver.Run(d.Context(ctx, newLogger(t)), d)
+}
+
+// deliveryOf encodes an event and finds its key, as Fire would.
+func deliveryOf(t testing.TB, reg *waybill.Registry, receiver *waybill.Receiver, event any) *waybill.Delivery {
+	t.Helper()
+	plan, err := reg.Plan(waybill.Suppress(t.Context(), "a test runs one receiver"), event)
+	if err == nil {
+		err = receiver.Accepts(plan.Event)
+	}
+	targets := []waybill.Target{{}}
+	if err == nil && receiver.Flow != nil && receiver.Flow.Key != nil {
+		targets, err = receiver.Targets(t.Context(), plan.Event)
+	}
+	if err != nil {
+		t.Fatalf("run %s: %v", receiver.Key, err)
+	}
+	d := newDelivery(receiver, plan.Event)
+	d.Target = targets[0].Name
+	return d
 }
 
 // newDelivery returns the first attempt of a delivery, as a receiver gets it.

@@ -272,6 +272,7 @@ func TestEnqueueReturnsAsynqsErrors(t *testing.T) {
 			"short Unique":  {task: hibiken.NewTask("a", nil), opt: hibiken.Unique(time.Millisecond)},
 			"unknown queue": {task: hibiken.NewTask("a", nil), opt: hibiken.Queue("mails"), says: `queue "mails" is not served: use one of `},
 			"group":         {task: hibiken.NewTask("a", nil), opt: hibiken.Group("g"), says: "task a has a Group"},
+			"group remedy":  {task: hibiken.NewTask("a", nil), opt: hibiken.Group("g"), says: "use waybill.OnMany"},
 		} {
 			_, err := b.outbox.EnqueueNow(t.Context(), c.task, hibiken.Queue(b.queue), c.opt)
 			if c.says != "" {

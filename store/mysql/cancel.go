@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/calls"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -16,6 +18,9 @@ import (
 // Cancel locks no running row, because that would delay its outcome. A take of a queued row comes either before the
 // lock, and then the row stays, or after it, and then the message is stale.
 func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
+	if _, err := d.Has(ctx, sqldb.Format9); err != nil { // a program that only cancels wouldn't notice a migration
+		return 0, 0, fmt.Errorf("cancel deliveries: %w", err)
+	}
 	err = d.searching().action(ctx, func(s *step) (err error) {
 		var locked []row
 		switch filter.Status {
@@ -27,6 +32,11 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 				return err
 			}
 		}
+		followers, err := s.followersAmong(locked)
+		if err != nil {
+			return err
+		}
+		locked = slices.DeleteFunc(locked, func(r row) bool { return slices.Contains(followers, r.DeliveryID) })
 		filter := filter // the action can start again
 		if filter.AlsoQueued && filter.Status == waybill.Pending {
 			filter.Status = ""
@@ -38,6 +48,7 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 		}
 		ends := byID(locked, idOfRow)
 		cancelled, busy = len(locked), len(slices.DeleteFunc(claimed, func(k keyedRow) bool { return ends[k.id].place != 0 }))
+		busy += len(followers)
 		s.recordWithoutRun(locked, string(waybill.Cancelled), "")
 		s.delete(deliveries, column(locked, idOfRow)...)
 		return s.requestTurnsOfChanged(locked, 0)
@@ -59,6 +70,27 @@ func (s *step) lockWaiting(filter store.Filter) ([]row, error) {
 		waits = `(status = 'pending' OR taken_at IS NULL)`
 	}
 	return s.lockToSettle(filter, waits)
+}
+
+var followersSQL = `
+SELECT id FROM waybill_delivery AS d FORCE INDEX (PRIMARY)
+ WHERE id IN (@ids) AND @visible AND ` + calls.IsFollower(`waybill_delivery`, `d`)
+
+// followersAmong returns the locked rows that are pending, but part of a running call: see package calls. As a condition
+// of the lock, it would read their leaders from the program's snapshot.
+func (s *step) followersAmong(locked []row) (followers []int64, err error) {
+	held := slices.DeleteFunc(slices.Clone(locked), func(r row) bool { return !stored.IsHeld(r.availableAt, r.dueAt) })
+	if !s.db.Knows(sqldb.Format9) {
+		return nil, nil
+	}
+	for some := range slices.Chunk(held, maxIDs) {
+		found, err := searchIDs(s, followersSQL, named.Args{"ids": column(some, idOfRow)})
+		if err != nil {
+			return nil, err
+		}
+		followers = append(followers, found...)
+	}
+	return followers, nil
 }
 
 // cancelFailed keeps the failed attempt, and adds one that settles the delivery instead.

@@ -31,7 +31,11 @@ func (d *database) cancelRuns(ctx context.Context, filter store.Filter, mayFinis
 	filter.Status, filter.Limit = "", -1
 	return inAction(ctx, d.searching(), "interrupt running deliveries", func(s *step) (int, error) {
 		locked, err := s.lockToSettle(filter, `true`)
-		runs := column(slices.DeleteFunc(locked, func(r row) bool { return !r.running }), idOfRow)
+		if err != nil {
+			return 0, err
+		}
+		runs, err := s.followersAmong(locked)
+		runs = append(runs, column(slices.DeleteFunc(locked, func(r row) bool { return !r.running }), idOfRow)...)
 		s.update(deliveries, rows.CancelRunSQL(d, `@now`, mayFinish), nil, runs...)
 		return len(runs), err
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/calls"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -34,12 +35,20 @@ func (o *operations) cancelPending(ctx context.Context, filter store.Filter) (ca
 		filter.Status, status = "", "(status = 'pending' OR "+owedStatuses[waybill.Queued]+")"
 	}
 	where := o.owedConditions(filter)
-	text := fmt.Sprintf(cancelSQL, where.SQL(), status, limitSQL(filter.Limit), filter.AlsoQueued)
+	hasCalls, err := o.Has(ctx, sqldb.Format9)
+	if err != nil {
+		return 0, 0, err
+	}
+	sameMark, count := `true`, countClaimedSQL
+	if hasCalls {
+		status, sameMark, count = status+` AND NOT `+isFollowerSQL, sameMarkSQL, countWithFollowersSQL
+	}
+	text := fmt.Sprintf(cancelSQL, where.SQL(), status, limitSQL(filter.Limit), filter.AlsoQueued, sameMark)
 	var claimed []int
 	ids, err := o.changeAndRequestTurns(ctx, 0, func(o *operations) (ids []int64, err error) {
 		err = o.searching().send(ctx,
 			query(&ids, scan.One, text, where.Args...),
-			query(&claimed, scan.One, fmt.Sprintf(countClaimedSQL, where.SQL()), where.Args...))
+			query(&claimed, scan.One, fmt.Sprintf(count, where.SQL()), where.Args...))
 		return ids, err
 	})
 	if err != nil {
@@ -74,7 +83,7 @@ WITH cancelled AS (
            SELECT id FROM waybill.delivery
             WHERE id = ANY(ARRAY(
                   SELECT id FROM waybill.delivery WHERE %s AND %s ORDER BY id DESC LIMIT %s))
-              AND (status <> 'claimed' OR %t AND taken_at IS NULL)
+              AND (status <> 'claimed' OR %t AND taken_at IS NULL) AND %s
             ORDER BY id FOR UPDATE))
     RETURNING *
 )` + recordSQL + `
@@ -85,6 +94,20 @@ RETURNING delivery_id`
 
 // countClaimedSQL runs after cancelSQL, so it also counts rows that a relay claimed first.
 const countClaimedSQL = `SELECT count(*) FROM waybill.delivery WHERE %s AND status = 'claimed'`
+
+// The followers of a running call are pending, but count as running: see package calls.
+var (
+	isFollowerSQL = calls.IsFollower(`waybill.delivery`, `delivery`)
+
+	countWithFollowersSQL = `SELECT (` + countClaimedSQL + `) + count(*) FROM waybill.delivery
+ WHERE %[1]s AND status = 'pending' AND available_at > ` + ownKeySQL + ` AND ` + isFollowerSQL
+)
+
+// sameMarkSQL is false for a locked row that has joined a call during the statement. isFollowerSQL can't tell that,
+// because its subquery still sees the leader as it was before its take.
+const sameMarkSQL = `(leader_id IS NULL OR COALESCE((
+       SELECT seen.leader_id = delivery.leader_id AND seen.leader_claimed_at = delivery.leader_claimed_at
+         FROM waybill.delivery AS seen WHERE seen.id = delivery.id), false))`
 
 // cancelFailedSQL keeps the failed attempt, and adds one that settles the delivery instead.
 const cancelFailedSQL = `, replaced AS (

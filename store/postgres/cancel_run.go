@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -33,7 +34,7 @@ func (o *operations) CanInterrupt() bool { return o.hasColumns() }
 
 const interruptRunsSQL = `
 WITH locked AS MATERIALIZED (
-    SELECT id, status = 'claimed' AND taken_at IS NOT NULL AS runs FROM waybill.delivery WHERE %s ORDER BY id FOR UPDATE
+    SELECT id, %s AS runs FROM waybill.delivery WHERE %s ORDER BY id FOR UPDATE
 )
 UPDATE waybill.delivery SET %s
  WHERE id = ANY(ARRAY(SELECT id FROM locked WHERE runs))
@@ -61,7 +62,15 @@ func (o *operations) CancelRetries(ctx context.Context, filter store.Filter) err
 func (o *operations) cancelRuns(ctx context.Context, filter store.Filter, mayFinish bool) (int, error) {
 	filter.Status = ""
 	where := o.owedConditions(filter)
-	text := fmt.Sprintf(interruptRunsSQL, where.SQL(), rows.CancelRunSQL(o, `now()`, mayFinish))
+	hasCalls, err := o.Has(ctx, sqldb.Format9)
+	if err != nil {
+		return 0, fmt.Errorf("interrupt running deliveries: %w", err)
+	}
+	runs := owedStatuses[waybill.Running]
+	if hasCalls {
+		runs += ` OR ` + isFollowerSQL + ` OR NOT ` + sameMarkSQL
+	}
+	text := fmt.Sprintf(interruptRunsSQL, runs, where.SQL(), rows.CancelRunSQL(o, `now()`, mayFinish))
 	ids, err := yielding(ctx, o, func(ctx context.Context) ([]int64, error) {
 		return find(ctx, o.searching(), "interrupt running deliveries", scan.One[int64], text, where.Args...)
 	})

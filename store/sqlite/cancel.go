@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/calls"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -33,11 +35,31 @@ UPDATE waybill_history SET retried_at = ?1 WHERE delivery_id = ?2 AND outcome = 
 	countClaimedSQL = `SELECT count(*) FROM (` + owedSQL + ` WHERE status = 'claimed')`
 )
 
+// The followers of a running call are pending, but count as running: see package calls.
+var followersSQL = owedSQL + ` AS f WHERE ` + calls.IsFollower(`waybill_delivery`, `f`)
+
+// hasCallsSQL saves the search for followers in programs without them. A leader has its own mark.
+const hasCallsSQL = `
+SELECT EXISTS (SELECT * FROM waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed' AND leader_id = id)`
+
+// followers returns those of a filter, whatever its status.
+func (s *step) followers(filter store.Filter) ([]int64, error) {
+	if exist, _, err := readRow(s, scan.One[bool], hasCallsSQL); !exist {
+		return nil, err
+	}
+	filter.Status = waybill.Pending
+	where := s.db.deliveryConditions(filter)
+	return collect(s.ctx, s, scan.One[int64], s.db.sql(`SELECT id FROM (`+followersSQL+`) WHERE `+where.SQL()), where.Args...)
+}
+
 func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, busy int, err error) {
+	var followers []int64
 	err = d.step(ctx, func(s *step) (err error) {
 		switch filter.Status {
 		case "", waybill.Pending:
-			cancelled, err = s.cancelOwed(filter)
+			if followers, err = s.followers(filter); err == nil {
+				cancelled, err = s.cancelOwed(filter, followers)
+			}
 		case waybill.Failed:
 			cancelled, err = s.cancel(filter, d.deliveryConditions(filter), recordCancelFailedSQL, cancelFailedSQL)
 		}
@@ -50,13 +72,14 @@ func (d *database) Cancel(ctx context.Context, filter store.Filter) (cancelled, 
 	if err != nil {
 		return 0, 0, fmt.Errorf("cancel deliveries: %w", err)
 	}
-	return cancelled, busy, nil
+	return cancelled, busy + len(followers), nil
 }
 
-func (s *step) cancelOwed(filter store.Filter) (int, error) {
+func (s *step) cancelOwed(filter store.Filter, except []int64) (int, error) {
 	filter.Status = ""
 	where := s.db.deliveryConditions(filter)
 	where.AddValue(`(status = 'pending' OR %s AND status = 'queued')`, filter.AlsoQueued)
+	where.AddIf(len(except) > 0, `id NOT`+inListSQL, jsonArray(except))
 	filter.Status = waybill.Pending // it selects the table
 	return s.cancel(filter, where, recordCancelSQL, cancelSQL)
 }

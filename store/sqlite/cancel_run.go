@@ -18,7 +18,7 @@ import (
 const (
 	interruptRunsSQL = `
 UPDATE waybill_delivery SET %s
- WHERE id IN (SELECT id FROM (` + owedSQL + `) WHERE %s)
+ WHERE id IN (SELECT id FROM (` + owedSQL + `) WHERE %s UNION ALL SELECT value FROM json_each(%s))
 RETURNING id`
 
 	interruptedSQL = `
@@ -42,8 +42,13 @@ func (d *database) CancelRetries(ctx context.Context, filter store.Filter) error
 func (d *database) cancelRuns(ctx context.Context, filter store.Filter, mayFinish bool) (int, error) {
 	filter.Status = waybill.Running
 	return write(ctx, d, "interrupt running deliveries", func(s *step) (int, error) {
+		followers, err := s.followers(filter)
+		if err != nil {
+			return 0, err
+		}
 		where := d.deliveryConditions(filter)
-		text := fmt.Sprintf(interruptRunsSQL, rows.CancelRunSQL(d, where.Param(s.now), mayFinish), where.SQL())
+		mark := rows.CancelRunSQL(d, where.Param(s.now), mayFinish)
+		text := fmt.Sprintf(interruptRunsSQL, mark, where.SQL(), where.Param(jsonArray(followers)))
 		ids, err := collect(s.ctx, s, scan.One[int64], d.sql(text), where.Args...)
 		return len(ids), err
 	})

@@ -114,7 +114,7 @@ func (b *Backlog) addLimited(ctx context.Context, flows flowrows.Table, r *Recei
 	couldStart := r.Queued > 0 || (!whole && turns > 0)
 	needsSlots := b.isCrowded(r.Lane) && couldStart && headroom > max(1, r.DonePerMinute/10)
 	if reason == "" || needsSlots {
-		r.Ready = r.Queued + int64(min(float64(pending), headroom))
+		r.Ready = r.Queued + r.RunsFor(int64(min(float64(pending), headroom)))
 		if turns > 0 && r.hasKeys() {
 			r.Waits.Text = words.Count(turns, "key is waiting for its turn", "keys are waiting for their turns")
 		}
@@ -122,6 +122,9 @@ func (b *Backlog) addLimited(ctx context.Context, flows flowrows.Table, r *Recei
 	}
 	r.Ready = r.Queued
 	r.Waits.Reason = reason
+	if reason == flow.Concurrency && !whole && r.TakesMany() { // no operator can raise that limit
+		r.Waits.Reason = flow.Order
+	}
 	r.Waits.Limited = pending
 	limit, err := r.limitText(ctx, flows, reason, whole)
 	r.Waits.Text = words.Count(pending, "delivery is waiting", "deliveries are waiting") + " for " + limit
@@ -223,7 +226,7 @@ func allowance(l limit.Limit) (runs, rate float64) {
 func (r *Receiver) headroom() float64 {
 	runs, rate := r.ceiling()
 	perSlot := max(r.DonePerMinute/float64(max(r.Running, 1)), 1)
-	return max(0, min(rate*60-r.DonePerMinute, (runs-float64(r.Running))*perSlot))
+	return max(0, min(rate*60*r.mostPerRun()-r.DonePerMinute, (runs-float64(r.Running))*perSlot))
 }
 
 // usesRate reports whether nearly as many deliveries are done as the rates allow.
@@ -251,7 +254,7 @@ func (r *Receiver) limitText(ctx context.Context, flows flowrows.Table, reason f
 			keys = phrase.Key(key.Target)
 		}
 	}
-	switch reason {
+	switch r.Waits.Reason {
 	case flow.Order:
 		return "earlier deliveries with " + keys, nil
 	case flow.Deferred:

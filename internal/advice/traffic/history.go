@@ -42,7 +42,7 @@ type reader struct {
 	names     []string         // of the receivers, including former ones
 	receivers map[string]int32 // by those names
 	keys      map[key]int32
-	due       int64 // deliveries that are waiting now
+	due       int64 // runs that are waiting now
 }
 
 type key struct {
@@ -103,7 +103,7 @@ func (r *reader) describe(state *read.Backlog, lane string) {
 		for _, name := range state.Renames.Keys(receiver.Key) {
 			r.names, r.receivers[name] = append(r.names, name), int32(i)
 		}
-		r.due += receiver.Due
+		r.due += receiver.RunsFor(receiver.Due)
 	}
 	isOther := func(name string) bool { return name != lane && len(state.ReceiversOf(name)) > 0 }
 	for _, process := range state.Processes {
@@ -120,7 +120,9 @@ func (r *reader) stretches(ctx context.Context, ids figures.IDs) ([]stretch, err
 	if err != nil {
 		return nil, err
 	}
-	if ids.Len() <= r.ids && len(unfinished) < r.rows/2 {
+	hasAll := len(unfinished) < r.rows/2
+	unfinished = r.asCalls(unfinished)
+	if ids.Len() <= r.ids && hasAll {
 		work, err := r.table.WorkIn(ctx, r.names, ids, r.rows)
 		if err != nil {
 			return nil, err
@@ -147,7 +149,7 @@ func (r *reader) firstDue(work []figures.Work) time.Time {
 
 func (r *reader) seconds(at time.Time) float64 { return at.Sub(r.trace.Start).Seconds() }
 
-// jobsOf turns rows into jobs. It is the only place that knows that each row takes a slot of its own.
+// jobsOf turns rows into jobs. Each row takes a slot of its own: see asCalls.
 func (r *reader) jobsOf(s stretch) []Job {
 	jobs := make([]Job, 0, len(s.work))
 	lastEnd := make(map[int64]time.Time, len(s.work)) // by delivery

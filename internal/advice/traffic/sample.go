@@ -94,6 +94,9 @@ func (r *reader) countMinutes(ctx context.Context, ids figures.IDs, unfinished [
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(r.trace.Receivers, func(r Receiver) bool { return r.Rules.MaxEvents > 1 }) {
+		tally = nil // it counts deliveries, whereas the probes only find calls
+	}
 	runs := func(m figures.Minute) float64 { return float64(m.Succeeded + m.Failed + m.Retried + m.Expired) }
 	tally, counted = slices.DeleteFunc(tally, func(m figures.Minute) bool { return runs(m) == 0 }), r.now
 	if len(tally) > 0 {

@@ -29,10 +29,11 @@ func (e *Executor) ack(r result) <-chan struct{} {
 	if r.abandoned != nil {
 		return r.abandoned
 	}
+	verdict := e.judge(r)
+	r, write, followers := verdict.leader, verdict.write, verdict.Ending
 	e.applyDeferral(r)
 	done := make(chan struct{})
 	stopKeeping := e.keepLease(r)
-	write := e.writeOf(r)
 	limit := e.unacked
 	if write.FiresEvent() {
 		limit = e.unfired
@@ -41,6 +42,9 @@ func (e *Executor) ack(r result) <-chan struct{} {
 		defer close(done)
 		defer stopKeeping()
 		defer e.held.Delete(keyOf(r.delivery.Claim()))
+		if r.group != nil && e.recordGroup(r, write, followers) {
+			return
+		}
 		switch {
 		case r.committed:
 			e.acked(r, success(r.delivery))

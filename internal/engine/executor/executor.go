@@ -3,7 +3,8 @@
 //
 // To follow a message through the source, start with take.go, which exchanges it for its delivery. run.go then runs the
 // receiver, and ack.go records the outcome. run_cancel.go stops the runs that an operator has cancelled, and
-// run_overrun.go deals with receivers that keep running after their context is cancelled.
+// run_overrun.go deals with receivers that keep running after their context is cancelled. run_many.go and ack_many.go
+// add the other deliveries of a waybill.OnMany call.
 //
 // slots.go shares the slots between receivers, using the rule in slots_share.go. slots_admit.go releases deliveries that
 // don't get a slot, and slots_apart.go and slots_alone.go isolate those that may be crashing the process. batch.go

@@ -21,6 +21,7 @@ import (
 type result struct {
 	receiver *waybill.Receiver
 	delivery *waybill.Delivery
+	group    *group // nil unless further deliveries are part of the run
 	lease    *waybill.Lease
 	expires  time.Time // by this process's clock; zero if the delivery never expires
 	took     time.Duration
@@ -73,6 +74,9 @@ func (e *Executor) run(ctx context.Context, taken waybill.Taken, r result, run H
 	}
 	if err := r.receiver.Accepts(d.Event); err != nil {
 		r.skip(err)
+		if r.receiver.MaxEvents > 0 && !r.receiver.Flow.Ordered {
+			r.delay = passedDelay
+		}
 		return r
 	}
 	if e.deferOnlyAttempt(ctx, &r) {
@@ -84,6 +88,7 @@ func (e *Executor) run(ctx context.Context, taken waybill.Taken, r result, run H
 	if e.config.Hooks.Taken != nil {
 		e.hook("Taken", func() { e.config.Hooks.Taken(d, d.ClaimedAt.Sub(d.EnqueuedAt)) })
 	}
+	r.group = e.gather(&r)
 	ctx = hint.ForReceiver(withValues{e.runs, context.WithoutCancel(ctx)}, e.stopping.Done())
 	ctx, endSpan := tracing.Run(ctx, r.receiver.Lane, taken)
 	ctx, stop := taken.Lease.Context(ctx)
@@ -94,7 +99,7 @@ func (e *Executor) run(ctx context.Context, taken waybill.Taken, r result, run H
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, waybill.ErrTimeout)
 		defer cancel()
 	}
-	ctx, stopWatching := e.cancels.watch(ctx, d)
+	ctx, stopWatching := e.cancels.watch(ctx, d, r.group.followers()...)
 	defer stopWatching()
 	r.stopExtending = e.extend(ctx, taken, r.receiver)
 	defer r.stopExtending()
@@ -153,6 +158,9 @@ func (e *Executor) call(ctx context.Context, r *result, receiver Handler) {
 	e.running.Add(1)
 	defer e.running.Add(-1)
 	ctx = d.Context(ctx, e.log)
+	if r.group != nil {
+		ctx, receiver = r.group.bind(ctx, d, receiver)
+	}
 	run := protect(func(ctx context.Context, d *waybill.Delivery) error {
 		run := protect(receiver)
 		for _, middleware := range slices.Backward(e.config.Middleware) {

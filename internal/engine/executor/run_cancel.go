@@ -36,13 +36,18 @@ func newCancels(driver port.Driver, log *slog.Logger) *cancels {
 }
 
 // watch returns the context for a run. Call stop after the run.
-func (c *cancels) watch(ctx context.Context, d *waybill.Delivery) (_ context.Context, stop func()) {
+func (c *cancels) watch(
+	ctx context.Context, d *waybill.Delivery, followers ...*waybill.Delivery,
+) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(watchAfter, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if ctx.Err() == nil {
 			c.runs[d] = cancel
+			for _, follower := range followers {
+				c.runs[follower] = cancel
+			}
 			c.added.Send()
 		}
 	})
@@ -52,6 +57,9 @@ func (c *cancels) watch(ctx context.Context, d *waybill.Delivery) (_ context.Con
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			delete(c.runs, d)
+			for _, follower := range followers {
+				delete(c.runs, follower)
+			}
 		}
 	}
 }

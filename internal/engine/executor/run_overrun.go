@@ -147,7 +147,7 @@ func (e *Executor) hangingRuns(d waybill.Delivery) (runs int) {
 func (e *Executor) abandon(r *result, d waybill.Delivery, outcome result) {
 	r.stopExtending()
 	outcome.receiver, outcome.delivery, outcome.lease = r.receiver, &d, r.lease
-	outcome.expires = r.expires
+	outcome.expires, outcome.group = r.expires, r.group
 	r.abandoned = e.ack(outcome)
 }
 

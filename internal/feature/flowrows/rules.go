@@ -171,7 +171,7 @@ func apply(s flow.Setting, receiver *waybill.Receiver, rows []RuleRow) (string, 
 	if s.Scope == flow.Receiver {
 		next = s.Over(r.Limit)
 	}
-	if err := s.Check(r.Ordered, next); err != nil {
+	if err := cmp.Or(s.Check(r.Ordered, next), s.CheckCalls(r.Rules)); err != nil {
 		return "", input.Errorf("%w", err)
 	}
 	return encode(s), nil

@@ -37,12 +37,14 @@ func Digest(registry *waybill.Registry) string {
 func optionsText(o waybill.Options) string {
 	return fmt.Sprintf("{Lane:%s Delay:%s Lease:%s Timeout:%s MaxAttempts:%d Backoff:{Base:%s Max:%s} GiveUpAfter:%s%s}",
 		o.Lane, o.Delay, o.Lease, o.Timeout, o.MaxAttempts, o.Backoff.Base, o.Backoff.Max, o.GiveUpAfter,
-		ifSet("Subscribe", o.Subscribe)+ifSet("OnFailure", o.OnFailure)+ifSet("ExpiresAfter", o.ExpiresAfter))
+		ifSet("Subscribe", o.Subscribe)+ifSet("OnFailure", o.OnFailure)+ifSet("ExpiresAfter", o.ExpiresAfter)+
+			ifSet("MaxEvents", o.MaxEvents))
 }
 
 func rulesText(r flow.Rules) string {
 	return fmt.Sprintf("{Keyed:%t Ordered:%t SkipFailed:%t Limit:%s PerKey:%s%s}",
-		r.Keyed, r.Ordered, r.SkipFailed, limitText(r.Limit), limitText(r.PerKey), ifSet("Latest", r.Latest))
+		r.Keyed, r.Ordered, r.SkipFailed, limitText(r.Limit), limitText(r.PerKey), ifSet("Latest", r.Latest)+
+			ifSet("MaxEvents", r.MaxEvents))
 }
 
 func limitText(l limit.Limit) string {

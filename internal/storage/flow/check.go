@@ -19,3 +19,11 @@ func (s Setting) Check(ordered bool, after limit.Limit) error {
 	}
 	return after.Check()
 }
+
+// CheckCalls refuses a concurrency for the keys of a waybill.OnMany receiver, because claims would ignore it.
+func (s Setting) CheckCalls(r Rules) error {
+	if r.MaxEvents > 0 && s.Scope != Receiver && s.Concurrency != nil && *s.Concurrency != 1 {
+		return fmt.Errorf("%s uses OnMany, so a key has one call at a time: remove the concurrency", s.Receiver)
+	}
+	return nil
+}

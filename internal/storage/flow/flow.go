@@ -21,6 +21,7 @@ type Rules struct {
 	Limit      limit.Limit `json:"limit,omitzero"`
 	PerKey     limit.Limit `json:"per_key,omitzero"`
 	Latest     bool        `json:"latest,omitempty"`
+	MaxEvents  int         `json:"max_events,omitempty"` // of a call; 0 without waybill.OnMany
 }
 
 // Declared returns the rules that a receiver declares.
@@ -39,6 +40,7 @@ func Declared(r *waybill.Receiver) Rules {
 		Limit:      perSecond(f.Limit),
 		PerKey:     perSecond(f.PerKey),
 		Latest:     f.Latest,
+		MaxEvents:  r.MaxEvents,
 	}
 }
 

@@ -99,7 +99,7 @@ func (k *key) look(r flowrows.Rules, slots int, rows map[int64]Row, held []Row) 
 	k.ordered = r.Ordered && k.Key != unkeyed
 	k.limit = k.limitBy(r, slots)
 	ended, released := k.count(rows)
-	if slots > 0 && k.Key != unkeyed && !k.ordered {
+	if slots > 0 && k.Key != unkeyed && !k.ordered && r.MaxEvents == 0 {
 		k.estimate(ended, released, usualShare(slots, k.setting.Over(r.PerKey).Concurrency))
 	}
 	k.next = slices.Concat(held, k.pending)
@@ -133,7 +133,7 @@ func (k *key) limitBy(r flowrows.Rules, slots int) limit.Limit {
 		return limit.Limit{}
 	}
 	l := k.setting.Over(r.PerKey)
-	if k.ordered {
+	if k.ordered || r.MaxEvents > 0 {
 		l.Concurrency = 1
 	}
 	if l.Concurrency == 0 && (slots > 0 || r.Limit.Concurrency > 0) {

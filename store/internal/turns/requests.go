@@ -176,6 +176,11 @@ func (f *Fired) Hold(reg *waybill.Registry, d waybill.PlannedDelivery) stored.Ke
 		return 0
 	}
 	delayed := d.DueAt.After(time.Now()) || (d.DueAt.IsZero() && d.Delay > 0)
+	if receiver.MaxEvents > 0 {
+		// A call only finds held rows, and one that is due within the Delay holds up no later row. The margin is for a
+		// subscriber's DueAt, which comes from the database's clock.
+		delayed = time.Until(d.DueAt) > receiver.Delay+receiver.Delay/10
+	}
 	if !flow.Declared(receiver).Holds(delayed, false) {
 		return 0
 	}

@@ -18,5 +18,11 @@ ALTER TABLE waybill_history ADD COLUMN deferred_as VARBINARY(16), ALGORITHM = IN
 ALTER TABLE waybill_delivery ADD COLUMN deferred_as VARBINARY(16), ALGORITHM = INSTANT;
 -- The end of the last snooze, from which the status counts the delivery's age.
 ALTER TABLE waybill_delivery ADD COLUMN snoozed_until BIGINT, ALGORITHM = INSTANT;
+-- The first delivery of the last OnMany call that this one was part of.
+ALTER TABLE waybill_delivery ADD COLUMN leader_id BIGINT, ALGORITHM = INSTANT;
+-- That delivery's claim. The call is running for as long as the claim holds it.
+ALTER TABLE waybill_delivery ADD COLUMN leader_claimed_at BIGINT, ALGORITHM = INSTANT;
+-- After such a call has failed, the most events that a call with this delivery may have.
+ALTER TABLE waybill_delivery ADD COLUMN call_limit INT, ALGORITHM = INSTANT;
 
 INSERT IGNORE INTO waybill_version VALUES (4);

@@ -40,6 +40,12 @@ BEGIN
     ALTER TABLE waybill.delivery ADD COLUMN IF NOT EXISTS deferred_as text; /**/
     -- The end of the last snooze, from which the status counts the delivery's age.
     ALTER TABLE waybill.delivery ADD COLUMN IF NOT EXISTS snoozed_until timestamptz; /**/
+    -- The first delivery of the last OnMany call that this one was part of.
+    ALTER TABLE waybill.delivery ADD COLUMN IF NOT EXISTS leader_id bigint; /**/
+    -- That delivery's claim. The call is running for as long as the claim holds it.
+    ALTER TABLE waybill.delivery ADD COLUMN IF NOT EXISTS leader_claimed_at timestamptz; /**/
+    -- After such a call has failed, the most events that a call with this delivery may have.
+    ALTER TABLE waybill.delivery ADD COLUMN IF NOT EXISTS call_limit integer; /**/
 
     INSERT INTO waybill.version SELECT '9' EXCEPT SELECT version FROM waybill.version; /**/
     PERFORM set_config('lock_timeout', callers, true); /**/

@@ -17,5 +17,11 @@ ALTER TABLE waybill_history ADD COLUMN deferred_as TEXT;
 ALTER TABLE waybill_delivery ADD COLUMN deferred_as TEXT;
 -- The end of the last snooze, from which the status counts the delivery's age.
 ALTER TABLE waybill_delivery ADD COLUMN snoozed_until INTEGER;
+-- The first delivery of the last OnMany call that this one was part of.
+ALTER TABLE waybill_delivery ADD COLUMN leader_id INTEGER;
+-- That delivery's claim. The call is running for as long as the claim holds it.
+ALTER TABLE waybill_delivery ADD COLUMN leader_claimed_at INTEGER;
+-- After such a call has failed, the most events that a call with this delivery may have.
+ALTER TABLE waybill_delivery ADD COLUMN call_limit INTEGER;
 
 INSERT INTO waybill_schema SELECT 10 EXCEPT SELECT version FROM waybill_schema;

@@ -1,0 +1,24 @@
+package read
+
+import "github.com/waybill-go/waybill/internal/storage/flow"
+
+// Backlogs and tallies count deliveries, but slots and limits count runs. The two differ with waybill.OnMany.
+
+// TakesMany reports whether a run of the receiver can have several deliveries.
+func (r *Receiver) TakesMany() bool { return r.Flow != nil && r.Flow.Rules.MaxEvents > 1 }
+
+func (r *Receiver) mostPerRun() float64 {
+	if !r.TakesMany() {
+		return 1
+	}
+	return float64(r.Flow.Rules.MaxEvents)
+}
+
+// RunsFor estimates how many runs some of the due deliveries need: full calls, and a smaller one for each waiting key.
+func (r *Receiver) RunsFor(deliveries int64) int64 {
+	if !r.TakesMany() {
+		return deliveries
+	}
+	keys := max(1, r.Keys(flow.Turn)+r.Keys(flow.Share))
+	return min(deliveries, keys+(deliveries-keys)/int64(r.Flow.Rules.MaxEvents))
+}

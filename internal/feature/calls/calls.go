@@ -1,0 +1,76 @@
+// Package calls has the rows of a call of waybill.OnMany.
+//
+// Gathering events in a worker's memory would split a key between workers, lose its order, and cost every event a run
+// when the worker is killed. So only one delivery of a key goes through the queue, the leader. Its worker reads the
+// rows that are held behind it, and marks them with the leader's claim (gather.go). These followers stay pending and
+// don't have a lease. No relay claims them, because their key has one run at a time, and no cancel deletes them while
+// the claim in their mark holds the leader. So a kill leaves nothing to clean up.
+//
+// After the call, one transaction claims the followers and acknowledges them together with the leader (end.go). Their
+// history has neither enqueued_at nor taken_at, because they used no message and no slot. Whatever measures runs
+// therefore measures calls, except that a cancelled follower counts as a run.
+package calls
+
+import (
+	"context"
+	"errors"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+var (
+	// ErrLost means that another claim holds the leader, or that an earlier try has recorded its outcome.
+	ErrLost = errors.New("the call's first delivery has lost its claim")
+
+	errLocked    = errors.New("another session locks a delivery of the call")
+	errOldTables = errors.New("the tables are too old for calls with several events: run `bridge migrate`")
+)
+
+var feature = sqldb.Feature[statements]{Name: "calls"}
+
+// Call is a running delivery with its followers.
+type Call struct {
+	Leader    waybill.Message
+	Followers []*waybill.Delivery // in order, with the claim that End will give them
+}
+
+// writer changes rows in a transaction.
+type writer struct {
+	ctx   context.Context
+	store store.Store
+	sql   *statements
+}
+
+func inTransaction(ctx context.Context, st store.Store, f func(writer) error) error {
+	return port.Of(st).RelayTransaction(ctx, func(ctx context.Context, _ any, in store.Store) error {
+		return f(writer{ctx, in, feature.SQL(port.Of(in).Tables())})
+	})
+}
+
+// change returns which of the rows the operation has changed.
+func (w writer) change(operation sqldb.Operation, rows []int64, args named.Args) (map[int64]bool, error) {
+	if len(rows) == 0 {
+		return nil, nil
+	}
+	var ids []int64
+	statement := sqldb.Collect(&ids, scan.One[int64], operation(args, named.Args{"rows": rows}))
+	if err := port.Of(w.store).Tables().Planned().WriteAndLock(w.ctx, statement); err != nil {
+		return nil, err
+	}
+	changed := make(map[int64]bool, len(ids))
+	for _, id := range ids {
+		changed[id] = true
+	}
+	return changed, nil
+}
+
+// limit sets the size of the largest call that each of the rows may be part of.
+func (w writer) limit(leader int64, rows []int64, size int) error {
+	_, err := w.change(w.sql.limit, rows, named.Args{"leader": leader, "size": size})
+	return err
+}

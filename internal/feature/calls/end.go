@@ -1,0 +1,116 @@
+package calls
+
+import (
+	"context"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/store"
+)
+
+// acksPerStatement is limited because PostgreSQL's ack searches its arguments once for each row.
+const acksPerStatement = 250
+
+// Outcomes has the acks of a call's deliveries, by id.
+type Outcomes map[int64]store.Ack
+
+// Ending is what becomes of the deliveries of a call. A follower without an outcome keeps waiting, unless an operator
+// has interrupted it.
+type Ending struct {
+	Outcomes Outcomes
+	Limited  []int64 // deliveries whose later calls have at most Limit events
+	Limit    int
+}
+
+// End records an ending in one transaction. It returns the outcomes as the history has them. If only the commit
+// fails, it returns them with the error, because they may have been recorded.
+func (c Call) End(ctx context.Context, st store.Store, ending Ending) (recorded Outcomes, err error) {
+	err = inTransaction(ctx, st, func(w writer) error {
+		acks, err := c.claimFollowers(w, ending.Outcomes)
+		if err != nil {
+			return err
+		}
+		if err := w.limit(c.Leader.DeliveryID, ending.Limited, ending.Limit); err != nil {
+			return err
+		}
+		if ack, ok := ending.Outcomes[c.Leader.DeliveryID]; ok {
+			acks = slices.Insert(acks, 0, ack)
+		}
+		outcomes, err := w.ack(acks)
+		if err != nil {
+			return err
+		}
+		var pending []int64
+		for _, d := range c.Followers {
+			if outcomes[d.ID].Status == waybill.Pending {
+				pending = append(pending, d.ID)
+			}
+		}
+		if _, err = w.change(w.sql.tried, pending, named.Args{"leader": c.Leader.DeliveryID}); err == nil {
+			recorded = outcomes
+		}
+		return err
+	})
+	return recorded, err
+}
+
+// claimFollowers returns the acks of the followers that it has claimed, in order.
+func (c Call) claimFollowers(w writer, outcomes Outcomes) (acks []store.Ack, err error) {
+	type kind struct {
+		status    waybill.Status // empty without an outcome
+		isAttempt bool
+	}
+	kindOf := func(d *waybill.Delivery) kind {
+		ack, ok := outcomes[d.ID]
+		return kind{ack.Status, ok && ack.IsAttempt()}
+	}
+	rows := map[kind][]int64{}
+	for _, d := range c.Followers {
+		rows[kindOf(d)] = append(rows[kindOf(d)], d.ID)
+	}
+	claimed := map[kind]map[int64]bool{}
+	for k, ids := range rows {
+		claimed[k], err = w.change(w.sql.claim, ids, named.Args{
+			"leader": c.Leader.DeliveryID, "leader_claimed_at": c.Leader.ClaimedAt,
+			"worker": c.Leader.ClaimedBy, "claimed_at": c.Followers[0].ClaimedAt,
+			"has_outcome": k.status != "", "is_attempt": k.isAttempt,
+			"succeeds": k.status == waybill.Succeeded, "cancels": k.status == waybill.Cancelled,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, d := range c.Followers {
+		switch k := kindOf(d); {
+		case !claimed[k][d.ID]:
+		case k.status != "":
+			acks = append(acks, outcomes[d.ID])
+		default:
+			acks = append(acks, store.Ack{Message: d.Claim(), Status: waybill.Cancelled})
+		}
+	}
+	return acks, nil
+}
+
+func (w writer) ack(acks []store.Ack) (Outcomes, error) {
+	recorded := make(Outcomes, len(acks))
+	for some := range slices.Chunk(acks, acksPerStatement) {
+		results, err := w.store.Ack(w.ctx, some)
+		if err != nil {
+			return nil, err
+		}
+		for i, ack := range some {
+			switch results[i] {
+			case store.Lost:
+				return nil, ErrLost
+			case store.Busy:
+				return nil, errLocked
+			case store.Cancelled:
+				ack = store.Ack{Message: ack.Message, Status: waybill.Cancelled, Error: ack.Error}
+			}
+			recorded[ack.DeliveryID] = ack
+		}
+	}
+	return recorded, nil
+}

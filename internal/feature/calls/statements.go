@@ -1,0 +1,73 @@
+package calls
+
+import "github.com/waybill-go/waybill/internal/storage/sqldb"
+
+// Statements that find a row by its id compare the status with <>. With =, old statistics could make the planner read a
+// whole partial index instead.
+
+// IsFollower returns the condition that a row of table delivery is a follower in a running call. It takes the table's
+// name, and the name that the statement has for the row.
+func IsFollower(table, row string) string {
+	return `(` + row + `.leader_id IS NOT NULL AND ` + row + `.status <> 'claimed' AND COALESCE((
+       SELECT leader.status <> 'pending' AND leader.claimed_at = ` + row + `.leader_claimed_at
+         FROM ` + table + ` AS leader WHERE leader.id = ` + row + `.leader_id), false))`
+}
+
+type statements struct {
+	candidates                string
+	mark, claim, limit, tried sqldb.Operation // change some of @rows, and return their ids
+}
+
+// dialect has the parts that differ between the databases.
+type dialect struct {
+	delivery, event string
+	byDue           string // the hint for the index of due rows
+	heldAfter       string // selects and sorts the rows of @key with ids above @after
+	eventBytes, now string
+	update          func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation
+}
+
+// A cancelled follower gets the times of a run. Without them, it would seem to have been cancelled while it waited.
+const (
+	endsCancelled    = `(@cancels OR (cancelled_at IS NOT NULL AND NOT @succeeds))`
+	startIfCancelled = `CASE WHEN ` + endsCancelled + ` THEN leader_claimed_at END`
+)
+
+func (d dialect) statements() *statements {
+	pending := d.delivery + d.byDue + ` WHERE status = 'pending' AND receiver = @receiver AND `
+	ofEvent := func(value string) string {
+		return `(SELECT ` + value + ` FROM ` + d.event + ` AS e WHERE e.id = d.event_id)`
+	}
+	// A retry or a replay writes rows that only the next claim holds. Later rows of an ordered key must not pass them.
+	// The + 0 keeps the planner from searching the primary key.
+	firstUnheld := `(SELECT min(id + 0) FROM ` + pending + `available_at <= ` + d.now + ` AND target = @target)`
+	return &statements{
+		candidates: `
+SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,
+       claimed_by, claimed_at, starts - attempts, COALESCE(` + ofEvent(d.eventBytes) + `, 0), ` + ofEvent(`not_before`) + `,
+       COALESCE(call_limit, @size), COALESCE((SELECT call_limit FROM ` + d.delivery + ` WHERE id = @leader), @size),
+       COALESCE(leader_id, 0),
+       cancelled_at IS NOT NULL OR ` + IsFollower(d.delivery, `d`) + ` OR (@ordered AND COALESCE(id > ` + firstUnheld + `, false))
+  FROM (SELECT * FROM ` + pending + d.heldAfter + ` LIMIT @page) AS d
+ ORDER BY available_at, id`,
+
+		// A follower's delay ends with its first call, so that it doesn't gather again if that call fails.
+		mark: d.update(`leader_id = @leader, leader_claimed_at = @leader_claimed_at,
+       due_at = CASE WHEN due_at > @leader_claimed_at THEN @leader_claimed_at ELSE due_at END`,
+			`CASE WHEN id = @leader THEN status <> 'pending' AND claimed_at = @leader_claimed_at
+            ELSE status <> 'claimed' AND available_at = @key AND cancelled_at IS NULL END`, sqldb.SkipLocked),
+
+		// It counts the attempt, because an ack only does that for a row with taken_at.
+		claim: d.update(`status = 'claimed', claimed_by = @worker, claimed_at = @claimed_at, lease_expires_at = @claimed_at,
+       enqueued_at = `+startIfCancelled+`, taken_at = `+startIfCancelled+`,
+       attempts = attempts + CASE WHEN @is_attempt AND NOT `+endsCancelled+` THEN 1 ELSE 0 END,
+       starts = starts + CASE WHEN @is_attempt OR `+endsCancelled+` THEN 1 ELSE 0 END`,
+			`status <> 'claimed' AND leader_id = @leader AND leader_claimed_at = @leader_claimed_at
+       AND (claimed_at IS NULL OR claimed_at < @claimed_at) AND (@has_outcome OR cancelled_at IS NOT NULL)`, sqldb.AwaitLocked),
+
+		limit: d.update(`call_limit = @size`, `leader_id = @leader`, sqldb.AwaitLocked),
+
+		// A pending row has the start of its last run, by which package deferral wakes it after an outage.
+		tried: d.update(`taken_at = claimed_at`, `leader_id = @leader AND taken_at IS NULL`, sqldb.AwaitLocked),
+	}
+}
