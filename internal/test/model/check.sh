@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Checks all states of the models in waybill.pml and flow.pml, and then each model with one weakened
+# Checks all states of the models in the .pml files, and then each model with one weakened
 # guard at a time. It prints a table, and fails if a result differs from the expected one.
 #
 #   check.sh         all guards, 3 minutes
 #   check.sh brief   some of the guards, for make test-system
 #   check.sh flow    all guards of flow.pml
+#   check.sh many    all guards of many.pml
 #   check.sh full    all guards and larger models, several minutes and 1 GB of memory
 #
 # It needs spin and a C compiler. `make model` installs both.
@@ -54,6 +55,9 @@ check() {
 # flow is check for the model of order and concurrency.
 flow() { model=$here/flow.pml check "$1" "flow, $2" "${@:3}"; }
 
+# many is check for the model of calls with several events.
+many() { model=$here/many.pml check "$1" "many, $2" "${@:3}"; }
+
 brief() {
 	check holds "all guards" -DCLAIMS=4
 	check holds "all guards, the faults end" -DCALM -DCLAIMS=4
@@ -92,6 +96,18 @@ all() {
 	check I8 "replay: does not lock the event" -DWEAK_REPLAY_LOCK
 	check I8 "replay: looks into one table after the other" -DWEAK_REPLAY_LOOKS
 	all_flow
+	all_many
+}
+
+all_many() {
+	many holds "all guards"
+	many I7 "mark: does not check the leader's claim" -DWEAK_MARK_CLAIM
+	many I9 "mark: continues behind a locked row" -DWEAK_MARK_GAP
+	many I12 "mark: ignores an interruption" -DWEAK_MARK_INTERRUPTED
+	many I2 "end: does not check the leader's claim" -DWEAK_END_CLAIM
+	many I13 "end: a failed call costs its leader an attempt" -DWEAK_END_BLAME
+	many I7 "cancel: also deletes followers" -DWEAK_CANCEL_FOLLOWER
+	many I7 "cancel: trusts its snapshot of the leader" -DWEAK_CANCEL_SNAPSHOT
 }
 
 all_flow() {
@@ -130,7 +146,7 @@ full() {
 printf '%-56s %-8s %-7s %9s %6s %4s\n' model expected found states steps s
 case ${1:-all} in
 all | brief | full) "${1:-all}" ;;
-flow) all_flow ;;
-*) die "usage: check.sh [brief|flow|full]" ;;
+flow | many) "all_$1" ;;
+*) die "usage: check.sh [brief|flow|many|full]" ;;
 esac
 [ "$failed" -eq 0 ] || die "a result differs from the expected one"
