@@ -61,6 +61,7 @@ COMPILE = >/dev/null 2>&1 $(GO) list -export -test
 # These libraries are in separate modules, so that users of Waybill do not download them.
 SQLMODULE = internal/test/sqlmodule
 PEERS     = bench/peers
+KAFKA     = examples/kafka
 
 BENCH = $(WITH_DURABLE_SERVICES); $(GO) build -C $(PEERS) -o '$(abspath $(BIN))/bench' . && $(BIN)/bench
 
@@ -85,7 +86,7 @@ SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 SOAK = $(TEST) -tags soak -count 1 -timeout $$((2 * $(LONGER)))h $(ARGS)
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random macos matrix services services-stop
+.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule kafka bench-kafka lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random macos matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
 build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest macos soak-long soak-random: export GOGC ?= 400
@@ -139,6 +140,9 @@ sqlmodule: ## test only with other libraries: SQL, migration tools, NATS and Sta
 	@$(WITH_TOOLS); cd $(SQLMODULE); $(COMPILE) -tags system $(PKG); \
 	$(TOTALS) $(if $(filter-out 0,$(MAKELEVEL)),--allow-none) $@ $(SYSTEM) $(ARGS) $(PKG)
 
+kafka: ## test the Kafka example with both clients, ten kills and an outage of three minutes
+	@$(WITH_SERVICES); cd $(KAFKA); $(TOTALS) $@ $(SOAK) .
+
 lint: ## run gofmt, go vet and staticcheck
 	@GO='$(GO)' internal/test/lint.sh
 
@@ -186,6 +190,9 @@ bench-scale: ## measure the cost of a delivery with large tables (ARGS=-h lists 
 
 bench-flow: ## measure order, limits and fairness against their goals (ARGS=-h lists the cases)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/flow $(ARGS)
+
+bench-kafka: ## measure the Kafka example against a hand-written poller
+	@$(WITH_DURABLE_SERVICES); $(GO) test -C $(KAFKA) -tags soak -run '^$$' -bench . -benchtime 2x $(ARGS)
 
 bench-loss: ## count committed orders whose task never runs, with plain Asynq and the Outbox (ARGS=-h lists the options)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/loss $(ARGS)

@@ -14,7 +14,7 @@ jobs:
   nightly:
     uses: ./.github/workflows/ci.yml
     with:
-      steps: '["sqlmodule", "old-program", "asynq-newest", "macos", "race-all"]'
+      steps: '["sqlmodule", "kafka", "old-program", "asynq-newest", "macos", "race-all"]'
 
   next-go:
     uses: ./.github/workflows/ci.yml

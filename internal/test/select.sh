@@ -21,7 +21,7 @@ tagged='^//go:build .*soak'
 on_each_store='stores\.(Each|EachServer|Kinds)\b'
 
 # files_with PATTERN lists the main module's test files that match.
-files_with() { grep -rlE --exclude-dir=peers --exclude-dir=sqlmodule --include='*_test.go' "$1" . | sort; }
+files_with() { grep -rlE --exclude-dir=kafka --exclude-dir=peers --exclude-dir=sqlmodule --include='*_test.go' "$1" . | sort; }
 
 has_tests() { grep -q '^func Test.*testing\.T)' "$1"; }
 

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill/store/postgres"
+)
+
+const takeUnsent = `
+WITH moved AS (
+    DELETE FROM outbox WHERE id IN (SELECT id FROM outbox WHERE sent_at IS NULL ORDER BY id LIMIT 1000) RETURNING *
+)
+SELECT topic, key, value FROM moved ORDER BY id`
+
+// moveUnsent fires the unsent rows of the old table, oldest first. Every replica can call it at startup.
+func moveUnsent(ctx context.Context, pool *pgxpool.Pool, store *postgres.Store) error {
+	for {
+		var messages []any
+		err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) (err error) {
+			if _, err := tx.Exec(ctx, `LOCK TABLE outbox`); err != nil { // so that replicas take turns
+				return err
+			}
+			rows, _ := tx.Query(ctx, takeUnsent) // CollectRows returns the error
+			messages, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (any, error) {
+				return pgx.RowToStructByPos[Message](row)
+			})
+			if err == nil && len(messages) > 0 {
+				_, err = store.WithTx(tx).FireAll(ctx, messages...)
+			}
+			return err
+		})
+		if err != nil || len(messages) == 0 {
+			return err
+		}
+	}
+}
