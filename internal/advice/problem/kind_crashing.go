@@ -16,7 +16,7 @@ const Crashing Kind = "crashing"
 
 var crashingKind = definition{
 	Kind:    Crashing,
-	Meaning: "Within 20 minutes, at least three workers have exited soon after starting.",
+	Meaning: "Three workers have exited soon after starting, within 5 minutes (20 if runs were lost).",
 	Reads:   crashLoop,
 	Unless:  allWritesRefused,
 	Remedy: always("Roll back to the previous release, or give the workers more memory. To list the processes:",
@@ -66,7 +66,12 @@ func crashEvidence(suspects []*read.Suspect) string {
 	if d, found := mostLost(suspects); found {
 		text += fmt.Sprintf(" Delivery %d has lost %d runs, more than any other.", d.ID, d.LostRuns)
 	}
-	return text + " Harmless work also loses its runs in a crash."
+	text += " Harmless work also loses its runs in a crash."
+	if len(suspects) > 1 && suspects[1].Finished == 0 { // a worker that is killed logs nothing that would break the tie
+		text += " These numbers don't single one out, so you may have to pause them in turn, " +
+			"or let the workers search with --quarantine."
+	}
+	return text
 }
 
 // mostLost returns the delivery that has lost more runs than any other, and at least three.

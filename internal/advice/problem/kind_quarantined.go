@@ -26,7 +26,9 @@ func quarantined(s *read.State, open []*read.Receiver) (found []Finding) {
 			Kind: Quarantined, Target: taskType,
 			What: fmt.Sprintf("%s is quarantined until %s: %s", name, s.Clock(until), phrase.Brief(reason)),
 			Remedy: Remedy{
-				"Check the workers' logs for the cause. A deploy or a rollback ends the quarantine. To end it now:", resume,
+				"Check the workers' logs for the cause. " +
+					"Another build of the program ends the quarantine, if it has that option too. " +
+					"After any other repair, end it yourself:", resume,
 			},
 		})
 	}

@@ -45,14 +45,21 @@ func CrashLoopOf(ctx context.Context, st store.Store, s *State) (loop CrashLoop,
 		return CrashLoop{}, nil
 	}
 	last := loop.Workers[len(loop.Workers)-1]
-	if s.Age(last.SeenAt) >= LateAfter {
+	if s.Age(last.SeenAt) >= LateAfter || s.wasReplaced(last) {
 		return CrashLoop{}, nil
 	}
-	if cancelled, err := s.suspectWasCancelled(ctx, st, last.StartedAt); cancelled || err != nil {
+	if acted, err := loop.operatorHasActed(ctx, st, s, last.StartedAt); acted || err != nil {
 		return CrashLoop{}, err
 	}
-	if err := loop.readLost(ctx, st, s); err != nil || len(loop.Suspects) == 0 {
+	if err := loop.readLost(ctx, st, s); err != nil {
 		return loop, err
+	}
+	if len(loop.Suspects) == 0 {
+		// A slow series of exits that loses no runs can be a cron job that never stops its worker.
+		if s.Age(loop.Workers[len(loop.Workers)-loopCrashes].SeenAt) >= LateAfter {
+			return CrashLoop{}, nil
+		}
+		return loop, nil
 	}
 	err = loop.readFinished(ctx, st)
 	slices.SortStableFunc(loop.Suspects, func(a, b *Suspect) int {
@@ -80,17 +87,28 @@ func (s *State) lastPauseIn(lanes []string) (last time.Time) {
 	return last
 }
 
-// suspectWasCancelled reports whether an operator has cancelled a single delivery with lost runs.
-func (s *State) suspectWasCancelled(ctx context.Context, st store.Store, since time.Time) (bool, error) {
+// wasReplaced reports whether another release has taken over since a crash, as after a rollback.
+func (s *State) wasReplaced(crashed store.Process) bool {
+	successors := Where(s.Processes, func(p store.Process) bool {
+		return p.Kind == "worker" && slices.Equal(p.Lanes, crashed.Lanes) && p.StartedAt.After(crashed.SeenAt)
+	})
+	isSame := func(p store.Process) bool { return p.Version == crashed.Version && p.Digest == crashed.Digest }
+	return len(successors) > 0 && !slices.ContainsFunc(successors, isSame)
+}
+
+// operatorHasActed reports whether an operator has cancelled a single delivery with lost runs, or has ended the kind of
+// pause that stops a loop. Only another crash can then show that the cause is still there.
+func (l *CrashLoop) operatorHasActed(ctx context.Context, st store.Store, s *State, since time.Time) (bool, error) {
 	var ids []int64
-	_, err := s.ChangedSince(ctx, st, since, func(did Action) bool {
+	resumed, err := s.ChangedSince(ctx, st, since, func(did Action) bool {
 		if did.Action == "cancel" && len(did.Filter.IDs) == 1 && len(ids) < PageSize {
 			ids = append(ids, did.Filter.IDs[0])
 		}
-		return false
+		r := s.Receiver(did.Filter.Receiver)
+		return did.Action == "resume" && r != nil && l.canRun(r) && (did.Filter.Target == "" || stored.AsynqQueue(r.Key) != "")
 	})
-	if len(ids) == 0 {
-		return false, err
+	if len(resumed) > 0 || len(ids) == 0 {
+		return len(resumed) > 0, err
 	}
 	rows, err := st.Deliveries(ctx, store.Filter{IDs: ids, Limit: -1})
 	return slices.ContainsFunc(rows, func(d store.Delivery) bool { return d.LostRuns > 0 }), err

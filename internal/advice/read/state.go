@@ -130,8 +130,8 @@ func (s *State) readTaskTypes(ctx context.Context, st store.Store) error {
 type Action struct {
 	Action string
 	Filter struct {
-		Receiver, Status string
-		IDs              []int64
+		Receiver, Target, Status string
+		IDs                      []int64
 	}
 }
 

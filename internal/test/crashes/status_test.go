@@ -51,6 +51,26 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		_, err := ops.Pause(b.ctx, b.store, store.PauseRequest{Receiver: "thumb", Reason: "crashes"})
 		b.check(err)
 		b.wantNoProblem("crashing")
+
+		_, err = ops.Resume(b.ctx, b.store, "", "thumb", ops.Action{})
+		b.check(err)
+		b.wantNoProblem("crashing")
+		b.pass(4 * time.Minute) // nothing was repaired
+		b.wantProblem("crashing", "thumb (")
+	})
+	scenario(t, "a tie", options{sqlite: true}, func(b *testBundle) {
+		b.fire(1, thumb)
+		b.fire(1, video(time.Minute))
+		b.start(1)
+		b.pass(time.Minute)
+		b.wantProblem("crashing", "thumb (3 lost, 0 finished)", "video (3 lost, 0 finished)", "pause them in turn")
+	})
+	scenario(t, "a rollback", options{sqlite: true, kubernetes: true}, func(b *testBundle) {
+		b.loop(2 * time.Minute)
+		b.wantProblem("crashing", "rollback")
+		b.rollBack()
+		b.pass(45 * time.Second)
+		b.wantNoProblem("crashing")
 	})
 	scenario(t, "a poison row", options{sqlite: true}, func(b *testBundle) {
 		b.fire(1, poison)
@@ -75,5 +95,27 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		b.check(err)
 		b.wantNoProblem("isolated")
 		b.wantVideosWithin(70 * time.Second)
+	})
+}
+
+// A cron job or a service that scales to zero may exit without stopping its worker.
+func TestSlowSeriesOfExitsNeedsLostRuns(t *testing.T) {
+	t.Parallel()
+	exitThreeTimes := func(b *testBundle) {
+		for _, gap := range []time.Duration{3 * time.Minute, 3 * time.Minute, time.Minute} {
+			b.running.Go(func() { b.live(&process{relays: true, works: true}) })
+			b.pass(11 * time.Second) // between two mails
+			b.killWorkers(1)
+			b.pass(gap + time.Second)
+		}
+	}
+	scenario(t, "idle", options{sqlite: true, joined: true}, func(b *testBundle) {
+		exitThreeTimes(b)
+		b.wantNoProblem("crashing")
+	})
+	scenario(t, "busy", options{sqlite: true, joined: true}, func(b *testBundle) {
+		b.fire(1, video(time.Minute))
+		exitThreeTimes(b)
+		b.wantProblem("crashing", "video (")
 	})
 }
