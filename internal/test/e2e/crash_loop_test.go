@@ -133,11 +133,14 @@ func (c *crashLoop) sendBoth() {
 
 func TestCrashLoop(t *testing.T) {
 	t.Parallel()
+	running := make(chan struct{}, 4) // each case starts a process every second or two
 	for _, queue := range soak.First(1, []string{"outbox", "local", "asynq", "river", "rabbitmq"}) {
 		for _, kind := range soak.First(1, stores.Kinds()) {
 			for _, problem := range []string{"crashing", "quarantined"} {
 				t.Run(queue+"/"+kind.Name+"/"+problem, func(t *testing.T) {
 					t.Parallel()
+					running <- struct{}{}
+					t.Cleanup(func() { <-running })
 					c := newCrashLoop(t, kind.New(t, stores.Options{Shared: true}), queue)
 					c.command = append(c.command, fmt.Sprint("--quarantine=", problem == "quarantined"))
 					c.repair(problem)
@@ -201,5 +204,8 @@ func (c *crashLoop) repair(problem string) {
 	c.awaitSuccesses(c.sent)
 	c.must(os.Remove(fault))
 	c.follow(fix)
+	if fix := c.advice("crashing"); fix != "" {
+		c.Fatalf("after the repair, the status advises %s", fix)
+	}
 	c.awaitSuccesses(2 * c.sent)
 }
