@@ -16,7 +16,10 @@ type kafkaGo struct {
 	transport *kafka.Transport // has the connections
 }
 
-func newKafkaGo(broker string) producer { return kafkaGo{broker, &kafka.Transport{}} }
+func newKafkaGo(broker string) producer {
+	// A transport that starts during an outage keeps returning its error until it next reads the metadata.
+	return kafkaGo{broker, &kafka.Transport{MetadataTTL: time.Second}}
+}
 
 func (k kafkaGo) Close() { k.transport.CloseIdleConnections() }
 
