@@ -45,6 +45,7 @@ var programs = map[string]func() int{
 	"bank":   func() int { return cli.Main(bank(os.Getenv(bankRecord))) },
 
 	"journal": func() int { return cli.Main(journal(os.Getenv(postingsRecord))) },
+	"indexer": func() int { return cli.Main(indexer(os.Getenv(indexerRecord))) },
 	"service": runService,
 }
 
