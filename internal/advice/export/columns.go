@@ -34,6 +34,7 @@ type column struct {
 // These patterns are for the result of column.words.
 var (
 	arrivalName = regexp.MustCompile(`\b(enqueue|queued|schedul|due\b|arriv|creat|insert|submit|received|available|run at\b)`)
+	laterName   = regexp.MustCompile(`\b(start|attempted|finish|finalized|complet|end(ed)?\b|processed|updated)`)
 	timeName    = regexp.MustCompile(`\b(at|time|timestamp|ts|t|date|datetime|epoch|unix|offset|start)\b`)
 	runName     = regexp.MustCompile(`\b(duration|dur|runtime|elapsed|took|latency)\b|` +
 		`\b(run|exec|execution|service|processing)( time| ?$| (in )?(` + unitNames + `)\b)`)
@@ -71,7 +72,7 @@ func findLayout(sample []line, f Format) (l *layout, err error) {
 	if l.time, err = timeColumn(columns, f.TimeColumn); err != nil {
 		return nil, err
 	}
-	if err := l.time.findTimeUnit(f.TimeUnit); err != nil || f.WithoutRuns {
+	if err := l.time.findTimeUnit(f.TimeUnit, l.width == 1); err != nil || f.WithoutRuns {
 		return l, err
 	}
 	if l.run, err = runColumn(columns, l.time, f.RunColumn); l.run == nil {
@@ -146,13 +147,14 @@ func choose(all []*column, flag, chosen string) (*column, error) {
 // serialDate matches the days that spreadsheets and SQLite's julianday count.
 var serialDate = regexp.MustCompile(`^(4\d{4}|24[56]\d{4})[.,]\d{5,}$`)
 
-func (c *column) findTimeUnit(chosen string) error {
+// findTimeUnit takes a plain list of numbers as seconds, as bridge simulate always has.
+func (c *column) findTimeUnit(chosen string, isList bool) error {
 	c.unit = cmp.Or(unitOf(chosen), c.namedUnit())
 	switch {
 	case c.unit > 0 || !c.has(isNumber):
 	case c.has(isEpoch):
 		c.unit = epochUnit(c.sample[slices.IndexFunc(c.sample, isEpoch)])
-	case c.name == "" && !c.has(serialDate.MatchString):
+	case c.name == "" && (isList || !c.has(serialDate.MatchString)):
 		c.unit = time.Second
 	default:
 		return fmt.Errorf("the unit of times such as %s in %s is not clear: pass --time-unit with s, ms, us, ns, "+

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -117,7 +118,7 @@ func (r *reader) addLine(l line) error {
 		return r.begin()
 	}
 	row, complete := r.splitter.add(l)
-	if r.splitter.size > maxRow {
+	if r.splitter.size > maxRow || row.strayQuote {
 		return r.inLine(row.line, errOpenQuote)
 	}
 	if !complete || row.line < r.firstLine || slices.Equal(row.cells, r.header) || row.isTotal() {
@@ -214,15 +215,22 @@ func (r *reader) timeOf(text string) (at, ifMonthFirst time.Time, err error) {
 	return at, at, err
 }
 
-func (r *reader) result() *Jobs {
-	// The order of the rows must not matter. Jobs with the same time are mixed, because short ones first would wait less.
-	mixed := func(j job) uint64 { return uint64(j.run/time.Microsecond) * 0x9E3779B97F4A7C15 }
-	slices.SortFunc(r.jobs, func(a, b job) int {
-		if a.due != b.due {
-			return cmp.Compare(a.due, b.due)
+// sortJobs gives the same result for any order of the rows. It shuffles jobs with the same time, because the waits would
+// be too short if the short runs came first, and too long if they came last.
+func sortJobs(jobs []job) {
+	slices.SortFunc(jobs, func(a, b job) int { return cmp.Or(cmp.Compare(a.due, b.due), cmp.Compare(a.run, b.run)) })
+	random, first := rand.New(rand.NewPCG(1, 1)), 0
+	for i := range jobs {
+		if jobs[i].due != jobs[first].due {
+			first = i
 		}
-		return cmp.Compare(mixed(a), mixed(b))
-	})
+		other := first + random.IntN(i-first+1)
+		jobs[i], jobs[other] = jobs[other], jobs[i]
+	}
+}
+
+func (r *reader) result() *Jobs {
+	sortJobs(r.jobs)
 	all := &Jobs{Due: make([]time.Duration, len(r.jobs))}
 	if start := r.first.Add(r.jobs[0].due); start.Year() >= 1990 {
 		all.Start = start.UTC()
@@ -242,6 +250,8 @@ func (r *reader) result() *Jobs {
 		}
 	}
 	note(r.width > 1, "The times are from "+r.time.title()+".")
+	note(r.time.is(laterName) && !r.time.is(arrivalName),
+		"If that is when the jobs ran, it hides their bursts, and you need more slots: export when they were enqueued.")
 	if len(known) > 0 {
 		all.Runs = make([]time.Duration, len(r.jobs))
 		for i, j := range r.jobs {

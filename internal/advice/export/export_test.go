@@ -1,9 +1,11 @@
 package export
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // In these files, @ stands for a date, an hour and a minute.
@@ -23,6 +25,7 @@ func TestFormsOfAnExport(t *testing.T) {
 		"unsorted":     "enqueued_at,duration_seconds\n@:02,0.25\n@:00,1.5\n",
 		"no header":    "@:00,1.5\n@:02,0.25\n",
 		"with JSON":    "\"{a;b}\",\"x;1\",@:00,1.5s\n\"{a;b}\",\"x;1\",@:02,250ms\n",
+		"NumPy":        "# enqueued_at,duration_ms\n1772616600,1500.0\n1772616602,250.0\n",
 		"only numbers": "10,1.5\n12,0.25\n",
 		"psql":         "id,args,created_at,finalized_at,duration\n1,\"{\"\"a\"\":\n1;2,3}\",@:00+00,@:09+00,00:00:01.5\n2,,@:02+00,,00:00:00.25\n",
 		"psql's table": " created_at | run_ms\n---+---\n @:00+01 |  1500\n @:02+01 |   250\n(2 rows)\n",
@@ -66,6 +69,41 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 	for _, row := range []string{"soon,1", "@,-1", "@,1,5", "@,Inf", "@,\"1", "0001-01-01 00:00:00,1"} {
 		if _, err := read("at,run_s\n@,1\n@,1\n"+row, Format{}); err == nil || !strings.HasPrefix(err.Error(), "jobs.csv:4: ") {
 			t.Errorf("%s: %v", row, err)
+		}
+	}
+}
+
+func TestAStrayQuoteDoesNotSwallowRows(t *testing.T) {
+	t.Parallel()
+	if got, err := read("at\tnote\trun_s\n@\t\"a\t1\n@\tb\t1\n@\t\"c\t1\n", Format{}); !errors.Is(err, errOpenQuote) {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestAListOfNumbersIsInSeconds(t *testing.T) {
+	t.Parallel()
+	if got, err := read("45000.123456\n45002.123456\n", Format{}); got != "[0s 2s] []" {
+		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestJobsWithTheSameTimeAreMixed(t *testing.T) {
+	t.Parallel()
+	jobs, err := Read(strings.NewReader(strings.Repeat("0,1s\n0,3s\n", 200)), "jobs.csv", Format{TimeColumn: "1"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if short := len(where(jobs.Runs[:200], func(run time.Duration) bool { return run == time.Second })); short < 80 || short > 120 {
+		t.Errorf("the first half has %d of the 200 short runs", short)
+	}
+}
+
+func TestTimesOfRunsGetAWarning(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]bool{"started_at": true, "finishedAt": true, "scheduled_start": false, "time": false} {
+		jobs, err := Read(strings.NewReader(name+",run_s\n1772616600,1\n"), "jobs.csv", Format{})
+		if err != nil || strings.Contains(fmt.Sprint(jobs.Notes), "hides their bursts") != want {
+			t.Errorf("%s: %+v, %v", name, jobs, err)
 		}
 	}
 }

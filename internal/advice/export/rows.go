@@ -19,6 +19,8 @@ type line struct {
 type row struct {
 	line  int
 	cells []string
+
+	strayQuote bool // a quote ends in the middle of a later line's cell, so it has swallowed rows
 }
 
 func (r row) cell(index int) string {
@@ -62,7 +64,7 @@ const oneColumn = "\n"
 // add returns the row that a line completes. Its cells are valid until the next call.
 func (s *splitter) add(l line) (_ row, complete bool) {
 	if !s.open {
-		s.row, s.size = row{l.number, s.row.cells[:0]}, 0
+		s.row, s.size = row{line: l.number, cells: s.row.cells[:0]}, 0
 		if l.text == "" || (!startsWithDigit(l.text) && decoration.MatchString(l.text)) {
 			return s.row, false
 		}
@@ -70,6 +72,7 @@ func (s *splitter) add(l line) (_ row, complete bool) {
 	s.size += len(l.text) + 1
 	for rest, more := l.text, true; more; {
 		var quoted, plain string
+		continues := s.open
 		if !s.open {
 			rest, s.open = strings.CutPrefix(strings.TrimLeft(rest, " "), `"`)
 		}
@@ -81,6 +84,9 @@ func (s *splitter) add(l line) (_ row, complete bool) {
 			quoted, rest, s.open = rest[:end], rest[end+1:], false
 		}
 		plain, rest, more = strings.Cut(rest, s.separator)
+		if continues && strings.TrimSpace(plain) != "" {
+			s.row.strayQuote, quoted = true, ""
+		}
 		if len(s.row.cells) < mostColumns {
 			s.row.cells = append(s.row.cells, strings.Trim(parse.Trim(quoted+plain), "'"))
 		}
@@ -145,7 +151,7 @@ func split(sample []line, separator string) table {
 	t, s := table{separator: separator}, splitter{separator: separator}
 	for _, l := range sample {
 		if r, complete := s.add(l); complete && !r.isTotal() {
-			t.rows = append(t.rows, row{r.line, slices.Clone(r.cells)})
+			t.rows = append(t.rows, row{line: r.line, cells: slices.Clone(r.cells)})
 		}
 	}
 	// The header is a row of names right above a row with values. Titles can come before it.
@@ -160,8 +166,22 @@ func split(sample []line, separator string) table {
 	}
 	if len(t.rows) > 0 {
 		t.width = len(t.rows[len(t.rows)/2].cells)
+		t.header = t.commentedHeader(sample)
 	}
 	return t
+}
+
+// commentedHeader returns the names in a comment right above the first row, which is how NumPy writes a header.
+func (t table) commentedHeader(sample []line) []string {
+	for _, l := range sample {
+		if text, isComment := strings.CutPrefix(l.text, "#"); isComment && l.number == t.rows[0].line-1 {
+			names, _ := (&splitter{separator: t.separator}).add(line{l.number, text})
+			if t.width > 1 && len(names.cells) == t.width && !hasValue(names) {
+				return names.cells
+			}
+		}
+	}
+	return nil
 }
 
 func hasValue(r row) bool { return slices.ContainsFunc(r.cells, isValue) }
