@@ -108,8 +108,11 @@ func (t *Trace) guessRuns() int {
 
 // trimAcks corrects short runs. The history ends a run when its outcome reaches the database, but the slot was free a few
 // milliseconds earlier. During a backlog, that shows as a run that starts before its predecessor has ended.
+//
+// A time with more slots looks the same, so the correction is limited to what a late outcome can explain.
 func (t *Trace) trimAcks(slots int) {
-	const backlogged, plausible = 0.1, 0.05 // a larger overlap means that there used to be more slots
+	const backlogged, plausible = 0.1, 0.05
+	const ackDelay = 0.012 // workers gather outcomes for 10 ms, and the overlap in bench/replay is 10 to 12 ms
 	var ran []*Job
 	var ends []float64
 	for i := range t.Jobs {
@@ -125,15 +128,17 @@ func (t *Trace) trimAcks(slots int) {
 			overlaps = append(overlaps, ends[i-slots]-ran[i].Due-ran[i].Waited)
 		}
 	}
-	if overlap := sum(overlaps) / float64(len(overlaps)); len(overlaps) >= fewestRuns && overlap > 0 && overlap < plausible {
+	// An average would include the idle time before each burst whose first runs had to wait for a poll.
+	if overlap := quantile(overlaps, 0.5); len(overlaps) >= fewestRuns && overlap > 0 && overlap < plausible {
 		for _, job := range ran {
-			job.Run = max(job.Run-overlap, job.Run/4)
+			job.Run = max(job.Run-min(overlap, ackDelay), job.Run/4)
 		}
 	}
 }
 
-// takeTime is how long a slot is idle while its worker takes a delivery.
-const takeTime = 2 * time.Millisecond
+// takeTime is how long a slot is idle while its worker takes a delivery. bench/replay shows under 3 ms in a steady
+// backlog, but about 4 ms at the peak of a burst, which is what decides the advice.
+const takeTime = 4 * time.Millisecond
 
 // FromTimes returns the trace of another system's jobs. It needs at least one, and a run time for each.
 func FromTimes(start time.Time, due, runs []time.Duration) *Trace {

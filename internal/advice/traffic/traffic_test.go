@@ -39,7 +39,7 @@ func TestAReplayAgreesWithTheSimulator(t *testing.T) {
 func TestALateAckDoesNotLengthenARun(t *testing.T) {
 	t.Parallel()
 	// Two slots run a backlog. The slower runs can only be from a time with more slots.
-	for recorded, want := range map[float64]float64{0.03: 0.02, 0.015: 0.015, 1: 1} {
+	for recorded, want := range map[float64]float64{0.03: 0.02, 0.015: 0.015, 0.06: 0.048, 1: 1} {
 		var trace Trace
 		for i := range 100 {
 			trace.Jobs = append(trace.Jobs, Job{Waited: 0.01 * float64(i), Run: recorded})
@@ -47,6 +47,17 @@ func TestALateAckDoesNotLengthenARun(t *testing.T) {
 		if trace.trimAcks(2); math.Abs(trace.Jobs[0].Run-want) > 1e-6 {
 			t.Errorf("a run of %g s became %g s, want %g s", recorded, trace.Jobs[0].Run, want)
 		}
+	}
+}
+
+func TestIdleTimeDoesNotHideLateAcks(t *testing.T) {
+	t.Parallel()
+	var trace Trace
+	for i := range 200 { // each of two bursts first waits for a poll
+		trace.Jobs = append(trace.Jobs, Job{Due: float64(i / 100 * 60), Waited: 0.5 + 0.01*float64(i%100), Run: 0.03})
+	}
+	if trace.trimAcks(2); math.Abs(trace.Jobs[0].Run-0.02) > 1e-6 {
+		t.Errorf("a run takes %g s, want 0.02 s", trace.Jobs[0].Run)
 	}
 }
 
@@ -118,6 +129,32 @@ func TestEveryKindOfWorkIsCounted(t *testing.T) {
 			trace.Count(Waiting), trace.Demand(1, 0).MeanRun())
 		if got != "30 1 1 1 2.0" || trace.Minutes != nil || trace.Compare(all(1), 0.99, 0).Measured != 4 {
 			t.Errorf("got %s from %+v", got, trace)
+		}
+	})
+}
+
+// Each state leaves other columns NULL, and a driver only notices a NULL of the wrong type when it reads one.
+func TestUnfinishedWorkIsReadInEveryState(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b := setup(db)
+		for i := range 30 {
+			b.add(i, "succeeded", 100+i, 100+i, 101+i)
+		}
+		event := waybill.Event{Name: "a", Payload: []byte("{}")}
+		if _, err := b.store.FireAll(t.Context(), event, event, event); err != nil {
+			t.Fatal(err)
+		}
+		claim := store.ClaimRequest{Relay: "relay", Receivers: []string{"mail"}, Limit: 2, Lease: time.Hour}
+		queued, err := b.store.Claim(t.Context(), claim)
+		if err != nil || len(queued) != 2 {
+			t.Fatal(queued, err)
+		}
+		if _, err := b.store.Take(t.Context(), "worker", []waybill.Message{queued[0].Message}); err != nil {
+			t.Fatal(err)
+		}
+		if trace := b.read(t, budget{1000, 1000}); trace.Count(Started) != 31 || trace.Count(Waiting) != 2 {
+			t.Errorf("%d have started and %d are waiting, want 31 and 2", trace.Count(Started), trace.Count(Waiting))
 		}
 	})
 }
