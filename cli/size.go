@@ -178,6 +178,9 @@ func (f *sizeFlags) asJSON(flags *pflag.FlagSet, r *advice.Report) any {
 	if f.file != "" {
 		return fileJSON{r.Slots, r.WaitGoal, r.UsualWait, r.LongWait, r.Replay, f.trace.Notes}
 	}
+	if firstGiven(flags, []string{"wait", "since", "growth"}) == "" {
+		r = advice.FromAverages(r)
+	}
 	return legacy.SizeJSON(flags, r)
 }
 

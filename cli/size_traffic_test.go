@@ -44,5 +44,12 @@ func TestSizeForAWait(t *testing.T) {
 				t.Errorf("%s: want status %d and %q, got %+v", c.args, c.status, c.want, got)
 			}
 		}
+		// Scripts that don't ask for a replay get the values of the current load, which is none.
+		for flags, want := range map[string]bool{"": false, "--wait 5s": true, "--since 1h": true, "--growth 2": true} {
+			out := b.succeeds(strings.Fields("size --live --slots 10 --json " + flags)...).out
+			if strings.Contains(out, "\n  \"slots_needed\"") != want || !strings.Contains(out, `"replay"`) {
+				t.Errorf("with %q: %s", flags, out)
+			}
+		}
 	})
 }

@@ -580,7 +580,7 @@ components:
                       $ref: '#/components/schemas/advice.Receiver'
               replay:
                   $ref: '#/components/schemas/advice.Replay'
-                  description: if it is set, the needed slots and the waits come from it
+                  description: with a goal for the wait, the needed slots and the waits come from it
               saturated:
                   description: arrivals leave less than a tenth of the slots free
                   type: boolean

@@ -98,7 +98,7 @@ func lane(r *request) (any, error) {
 	if err := r.readTraffic(lane, running.Now); err != nil {
 		return nil, err
 	}
-	if lane.Form, err = r.readScenario(measured, lane.trace != nil && r.asksForReplay()); err != nil {
+	if lane.Form, err = r.readScenario(measured, lane.trace != nil); err != nil {
 		return nil, err
 	}
 	if lane.Plan, err = lane.Form.plan(measured); err != nil {

@@ -20,10 +20,14 @@ func (r *request) asksForReplay() bool {
 	if slices.ContainsFunc(sliders, func(s slider) bool { return has(s.Name) && !slices.Contains(replayInputs, s.Name) }) {
 		return false
 	}
+	explicit := has("wait") || has("since")
+	if r.api && !explicit { // programs rely on the values of the current load
+		return false
+	}
 	if question := questionParam.of(r); question != "" {
 		return question == "today" || question == "growth"
 	}
-	return has("wait") || has("since") || (!r.api && len(r.given) == 0)
+	return explicit || len(r.given) == 0
 }
 
 // sharedTrace keeps a large trace for a minute, so that neither a slider nor the page's refresh reads it again.
@@ -43,7 +47,7 @@ func (r *request) readTraffic(lane *lanePage, now time.Time) error {
 	if period != "" && !r.asksForReplay() {
 		return refuse("since replays what happened, but the other parameters describe another load: remove one")
 	}
-	if !r.api && !r.asksForReplay() {
+	if !r.asksForReplay() {
 		return nil
 	}
 	since, err := r.since(now, time.Time{})
@@ -66,24 +70,22 @@ func (r *request) readTraffic(lane *lanePage, now time.Time) error {
 }
 
 // replay answers the form from the lane's trace. The lane's own advice is always for today's slots and traffic.
-func (l *lanePage) replay(measured advice.Question, forAPI bool) (err error) {
+func (l *lanePage) replay(measured advice.Question, forAPI bool) error {
 	form, today := l.Form, measured
 	today.Load.RateLimit, today.Wait = 0, form.seconds("wait") // the trace has the receivers' own limits
-	var replay *advice.Replay
-	if form.Replays {
-		q, growth := today, form.value("growth")
-		q.Load.Workers = l.Plan.Workers
-		if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
-			q.Receivers, q.Processes = receivers, int(form.value("processes"))
-		}
-		if replay, err = advice.NewReplay(q, l.trace, growth, measured.Workers); err != nil {
-			return refuse("%w", err)
-		}
-		l.Plan.Advice, l.Plan.Command = advice.WithReplay(l.Plan.Advice, replay), l.replayCommand(q, measured)
-		form.reachSlots(replay.Needed)
-		if growth != 1 || q.Load.Workers != today.Load.Workers || q.Workers != today.Workers {
-			replay = nil
-		}
+	q, growth := today, form.value("growth")
+	q.Load.Workers = l.Plan.Workers
+	if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
+		q.Receivers, q.Processes = receivers, int(form.value("processes"))
+	}
+	replay, err := advice.NewReplay(q, l.trace, growth, measured.Workers)
+	if err != nil {
+		return refuse("%w", err)
+	}
+	l.Plan.Advice, l.Plan.Command = advice.WithReplay(l.Plan.Advice, replay), l.replayCommand(q, measured)
+	form.reachSlots(replay.Needed)
+	if growth != 1 || q.Load.Workers != today.Load.Workers || q.Workers != today.Workers {
+		replay = nil
 	}
 	if replay == nil && forAPI {
 		replay, err = advice.NewReplay(today, l.trace, 1, measured.Workers)

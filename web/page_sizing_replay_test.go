@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -34,6 +35,11 @@ func TestSizingReplaysRecurringBursts(t *testing.T) {
 		b.has("/sizing/mail?wait=3.5s&since=55s&growth=2", "with 18 slots", "This replays 72 deliveries",
 			"bridge size --live --lane mail --wait 3.5s --since 55s --growth 2</pre>")
 		b.has("/api/sizing/mail?wait=3.5", `"slots_needed":9`, `"disagrees":false`)
+		for _, query := range []string{"", "question=today", "question=growth&growth=2"} {
+			if strings.Contains(b.get(http.StatusOK, "/api/sizing/mail?"+query), "wait_goal_seconds") {
+				t.Errorf("the API answers %q for a wait that nobody has asked about", query)
+			}
+		}
 		b.has("/sizing/mail?arrivals=1/min&run=1m&wait=70s", "Use 3 slots to start 99%", "evenly random")
 		for _, query := range []string{"since=1s", "since=soon", "since=1h&backlog=5", "wait=-1"} {
 			b.get(http.StatusBadRequest, "/sizing/mail?"+query)

@@ -49,7 +49,7 @@ type Report struct {
 	Receivers   []Receiver `json:"receivers,omitempty"`
 	Table       []Row      `json:"table,omitempty"`
 	Live        *Lane      `json:"live,omitempty"`
-	Replay      *Replay    `json:"replay,omitempty"` // if it is set, the needed slots and the waits come from it
+	Replay      *Replay    `json:"replay,omitempty"` // with a goal for the wait, the needed slots and the waits come from it
 
 	forecast *Report // the same without the replay
 	question Question

@@ -17,6 +17,9 @@ const DefaultWait = 5 * time.Second
 
 const mostSlots = 1 << 30
 
+// enoughDeliveries is how many it takes to check a replay against new workers.
+const enoughDeliveries = 100
+
 // Replay is the answer from recorded traffic. Long waits are at the confidence, which is the p99 by default.
 type Replay struct {
 	Goal    float64 `json:"wait_goal_seconds"`
@@ -47,6 +50,7 @@ type Replay struct {
 	demand   *traffic.Demand
 	worstAt  float64
 	limited  traffic.Receiver
+	tooEarly bool // the replay disagrees, but today's workers haven't had enough deliveries yet
 }
 
 // Period is a time that was replayed.
@@ -120,6 +124,16 @@ func WithReplay(forecast *Report, p *Replay) *Report {
 	return &r
 }
 
+// FromAverages returns a report with the slots and waits of the current load, and with any replay only beside them.
+// Scripts scale their workers by these values, so last week's import must not change them unless they ask for a replay.
+func FromAverages(r *Report) *Report {
+	current := *r
+	if f := r.forecast; f != nil {
+		current.WaitGoal, current.Slots, current.UsualWait, current.LongWait = f.WaitGoal, f.Slots, f.UsualWait, f.LongWait
+	}
+	return &current
+}
+
 // replayed describes that many slots for a replay.
 func (w Workers) replayed(slots int) traffic.Slots {
 	two := Workers{Receivers: min(2, w.Receivers), Processes: w.Processes}
@@ -163,7 +177,6 @@ func (p *Replay) typicalDay() int {
 // compare checks the replay against reality. The history doesn't say how many slots there used to be. So if the whole
 // period disagrees, it is enough that the time of today's workers agrees.
 func (p *Replay) compare(running Workers) *Today {
-	const enoughDeliveries = 100
 	q := p.question
 	slots := running.replayed(max(1, q.Running))
 	whole := p.trace.Compare(slots, q.Load.Confidence, 0)
@@ -172,7 +185,7 @@ func (p *Replay) compare(running Workers) *Today {
 	}
 	if changed := p.trace.SlotsSince.Sub(p.trace.Start).Seconds(); changed > 0 && p.disagrees(whole) {
 		recent := p.trace.Compare(slots, q.Load.Confidence, changed)
-		if recent.Deliveries >= enoughDeliveries && !p.disagrees(recent) {
+		if p.tooEarly = recent.Deliveries < enoughDeliveries; !p.tooEarly && !p.disagrees(recent) {
 			return &Today{Slots: q.Running, Measured: recent.Measured, Replayed: recent.Replayed, Since: p.trace.SlotsSince}
 		}
 	}

@@ -47,6 +47,9 @@ func TestAdviceFromAReplay(t *testing.T) {
 				tr.Jobs = append(tr.Jobs, traffic.Job{Due: day + 9*hour, Run: 1, Waited: float64(i / 5)})
 			}
 		}, slots: 99, first: "With 99", also: "Friday, Jan 2 at 09:00 UTC, with a wait of 1m59s|A typical day needs 17 slots"},
+		"workers were just added": {change: func(tr *trace, q *Question) {
+			tr.SlotsSince, q.Running = start.Add(71*time.Hour), 17
+		}, slots: 17, first: "The replay doesn't match", also: "If you have just added slots, that is expected"},
 		"workers were added": {change: func(tr *trace, q *Question) {
 			tr.SlotsSince, q.Running = start.Add(48*time.Hour), 100
 			for i := 200; i < 300; i++ {

@@ -115,7 +115,12 @@ func (p *Replay) doubt() string {
 		causes = append(causes, "plain Asynq tasks")
 	}
 	causes = append(causes, "a pause", "a time with fewer workers", "or a slow database or queue")
-	return "More slots may not help, because the cause can be " + strings.Join(causes, ", ") + remedy
+	lead := "More slots may not help"
+	if p.tooEarly {
+		lead = fmt.Sprintf("If you have just added slots, that is expected, so check again after %d more deliveries. "+
+			"Otherwise more slots may not help", enoughDeliveries)
+	}
+	return lead + ", because the cause can be " + strings.Join(causes, ", ") + remedy
 }
 
 // limit names what causes LimitWait.
