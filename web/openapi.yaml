@@ -2087,6 +2087,11 @@ components:
               incoming:
                   description: Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
                   type: boolean
+              isolated:
+                  description: Isolated has the ids of up to 100 deliveries that the worker has put off because of their lost runs.
+                  type: array
+                  items:
+                      type: integer
               keyed:
                   description: Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
                   type: array
@@ -2100,6 +2105,9 @@ components:
               lease:
                   description: of its messages, in seconds
                   type: number
+              max_lost_runs:
+                  description: MaxLostRuns is how many lost runs make the relay fail a delivery. Releases up to 0.9.0 don't report it.
+                  type: integer
               missing_grants:
                   description: MissingGrants has the statements that end Refused, if the process's user in MySQL lacks grants.
                   type: array
@@ -2181,6 +2189,9 @@ components:
                       type: array
                       items:
                           type: string
+              trials:
+                  $ref: '#/components/schemas/store.Trials'
+                  description: Trials is set if the worker has the option Quarantine.
               unchecked:
                   description: 'Unchecked has the events of each receiver that could miss one unnoticed: it has targets, and does not subscribe.'
                   type: object
@@ -2196,6 +2207,31 @@ components:
               waiting:
                   description: how many do
                   type: integer
+      store.Trials:
+          type: object
+          required: [build]
+          properties:
+              build:
+                  description: identifies the program and its receivers
+                  type: string
+              delivery:
+                  description: that it is trying
+                  type: integer
+              proven:
+                  description: the worker has survived the start of these
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/store.WorkKind'
+              trying:
+                  $ref: '#/components/schemas/store.WorkKind'
+      store.WorkKind:
+          type: object
+          required: [receiver]
+          properties:
+              receiver:
+                  type: string
+              task_type:
+                  type: string
       web.Burst:
           type: object
           required: [end, samples, text]
