@@ -166,7 +166,8 @@ func (w *Watcher) endLeases(ctx context.Context, ended port.Ended) error {
 		if !qualifies(w.store, p, ended.Now) || !slices.Contains(ended.Sessions, p.Queue.Session) || p.Queue.Server != ended.Server {
 			continue
 		}
-		mayBeCutOff := ended.KeptFor > 0 && ended.Now.Sub(p.SeenAt) > ended.KeptFor
+		silence := ended.Now.Sub(p.SeenAt)
+		mayBeCutOff := ended.KeptFor > 0 && silence > ended.KeptFor && !hasExitedHere(p.ID, silence)
 		switch {
 		case p.Kind == "worker" && mayBeCutOff: // a second run would do harm, unlike a second message
 		case p.Kind == "worker":
