@@ -30,8 +30,11 @@ func (f franzGo) Produce(ctx context.Context, records []record) error {
 		all[i] = &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: []kgo.RecordHeader{{Key: "id", Value: r.id}}}
 	}
 	err := f.ProduceSync(ctx, all...).FirstErr()
-	if errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.InvalidRecord) {
+	switch code, _ := errors.AsType[*kerr.Error](err); code {
+	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTopicException:
 		return waybill.Permanent(err)
+	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.TopicAuthorizationFailed:
+		return err
 	}
-	return err
+	return waybill.Unavailable(err) // nil stays nil
 }

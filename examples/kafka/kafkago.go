@@ -44,8 +44,11 @@ func (k kafkaGo) Produce(ctx context.Context, records []record) error {
 	if each, ok := errors.AsType[kafka.WriteErrors](err); ok {
 		err = cmp.Or(each...)
 	}
-	if errors.Is(err, kafka.MessageSizeTooLarge) || errors.Is(err, kafka.InvalidRecord) {
+	switch code, _ := errors.AsType[kafka.Error](err); code {
+	case kafka.MessageSizeTooLarge, kafka.RecordListTooLarge, kafka.InvalidRecord, kafka.InvalidTopic:
 		return waybill.Permanent(err)
+	case kafka.UnknownTopicOrPartition, kafka.TopicAuthorizationFailed:
+		return err
 	}
-	return err
+	return waybill.Unavailable(err) // nil stays nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 
@@ -31,7 +32,8 @@ type record struct {
 // producer is one of the two clients. Your program only needs one.
 type producer interface {
 	// Produce returns when Kafka has acknowledged all records, or when none of them can still be sent. Its error is
-	// waybill.Permanent if a record is at fault.
+	// waybill.Permanent if a record is at fault, and waybill.Unavailable if Kafka is. A missing or forbidden topic is an
+	// ordinary error, so that Waybill finds the message and keeps retrying only that one.
 	Produce(ctx context.Context, records []record) error
 	Close()
 }
@@ -46,15 +48,18 @@ func publisher(kafka producer) func(context.Context, []Message) error {
 		var part []record
 		bytes := 0
 		for i, d := range waybill.DeliveriesFrom(ctx) {
+			if messages[i].Topic == "" { // the clients' errors for this look like an outage
+				return waybill.Permanent(errors.New("the message doesn't have a topic"))
+			}
 			size := len(messages[i].Key) + len(messages[i].Value) + 100 // with the header
 			if len(part) > 0 && bytes+size > requestBytes {
 				if err := kafka.Produce(ctx, part); err != nil {
-					return waybill.Unavailable(err)
+					return err
 				}
 				part, bytes = nil, 0
 			}
 			part, bytes = append(part, record{messages[i], []byte(d.IdempotencyKey())}), bytes+size
 		}
-		return waybill.Unavailable(kafka.Produce(ctx, part)) // nil stays nil, and Permanent wins
+		return kafka.Produce(ctx, part)
 	}
 }

@@ -133,6 +133,19 @@ func TestNoMessagePassesOneThatIsTooLarge(t *testing.T) {
 	})
 }
 
+func TestAWrongTopicIsNoOutage(t *testing.T) {
+	eachClient(t, func(b *testBundle, client string) {
+		misspelled, empty := numbered(keys), numbered(keys+1)
+		misspelled.Topic, empty.Topic = "misspelled", ""
+		must(b.store.FireAll(b.Context(), numbered(0), numbered(1), misspelled, empty))
+		b.start(client)
+		poll.Until(b, "an attempt of each message", func() bool {
+			return b.count(`(SELECT DISTINCT delivery_id FROM waybill.history WHERE attempts > 0) AS tried`) == 4
+		})
+		b.audit(2)
+	})
+}
+
 func TestGuideHasThisCode(t *testing.T) {
 	block := regexp.MustCompile("(?s)```go\n(.*?)```").FindSubmatch(must(os.ReadFile("../../docs/from-outbox-table.md")))
 	if !strings.Contains(string(must(os.ReadFile("outbox.go"))), string(block[1])) {
