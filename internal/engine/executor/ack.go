@@ -109,9 +109,7 @@ func (e *Executor) writeOf(r result) *record.Write {
 	}
 	write := &record.Write{Ack: outcome(r.receiver, r.delivery, r.failure, endedAt, rand.Float64()), Receiver: r.receiver}
 	write.Postpone = e.postponement(r)
-	if !r.expires.IsZero() { // a longer wait would only delay the cancel, and hold up an ordered key
-		write.Wait = min(write.Wait, max(0, time.Until(r.expires)))
-	}
+	write.Wait = r.untilExpiry(write.Wait)
 	return write
 }
 

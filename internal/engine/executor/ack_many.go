@@ -54,9 +54,13 @@ func (e *Executor) judgeEach(v *verdict, said *report) {
 	blameless := r.release || r.group.wasInterrupted() || (r.failure != nil && r.failure.excused)
 
 	v.leader.failure, v.leader.release = failures[0], r.release && failures[0] != nil
-	if failures[0] != nil && blameless {
-		v.retryLeader(0, failures[0].Text)
-	} else {
+	v.Limit = r.group.half()
+	switch f := failures[0]; {
+	case f != nil && blameless:
+		v.retryLeader(0, f.Text)
+	case f.mayBeShared():
+		v.split()
+	default:
 		v.write = e.writeOf(v.leader)
 	}
 	for i, d := range r.group.Followers {
@@ -67,6 +71,10 @@ func (e *Executor) judgeEach(v *verdict, said *report) {
 		if f != nil && blameless {
 			continue
 		}
+		if f.mayBeShared() {
+			v.Limited = append(v.Limited, d.ID)
+			continue
+		}
 		d.Answer = said.answers[i+1]
 		if write := e.writeOf(r.ofFollower(d, f)); write.FiresEvent() { // that can take minutes, which the others can't wait
 			v.Limited, v.Limit = append(v.Limited, d.ID), 1
@@ -74,6 +82,11 @@ func (e *Executor) judgeEach(v *verdict, said *report) {
 			v.Outcomes[d.ID] = write.Ack
 		}
 	}
+}
+
+// mayBeShared reports whether an event has only run out of time, which another event of its call may have used up.
+func (f *failure) mayBeShared() bool {
+	return f != nil && f.timedOut && !f.Permanent && !f.Cancelled && !f.Deferred && !f.Asked
 }
 
 // ofFollower returns the result of a follower in the call of r.
@@ -120,11 +133,15 @@ func (g *group) halved() calls.Ending {
 	for _, d := range g.Followers {
 		all = append(all, d.ID)
 	}
-	return calls.Ending{Outcomes: calls.Outcomes{}, Limited: all, Limit: (len(all) + 1) / 2}
+	return calls.Ending{Outcomes: calls.Outcomes{}, Limited: all, Limit: g.half()}
 }
+
+// half returns half the size of the call, rounded up.
+func (g *group) half() int { return len(g.Followers)/2 + 1 }
 
 // retryLeader makes the key wait, without using up an attempt.
 func (v *verdict) retryLeader(wait time.Duration, text string) {
+	wait = v.leader.untilExpiry(wait)
 	ack := store.Ack{Message: v.leader.group.Leader, Status: waybill.Pending, Deferred: true, Wait: wait, Error: store.CleanText(text)}
 	if !v.leader.receiver.Flow.Ordered {
 		ack.Postpone = min(wait, longestPause)

@@ -43,6 +43,14 @@ func (r *result) skipIfLate(ctx context.Context) bool {
 	return late
 }
 
+// untilExpiry shortens a wait, because a longer one would only delay the cancel, and hold up an ordered key.
+func (r *result) untilExpiry(wait time.Duration) time.Duration {
+	if r.expires.IsZero() {
+		return wait
+	}
+	return min(wait, max(0, time.Until(r.expires)))
+}
+
 func (r *result) expiry() store.Ack {
 	return record.Expiry(r.delivery.Claim(), r.receiver.ExpiresAfter)
 }

@@ -47,6 +47,20 @@ func atFirst(err error) answer {
 	}
 }
 
+// hangsAt handles one event after another, and reports the error of each.
+func hangsAt(slow rune) answer {
+	return func(ctx context.Context, names string, _ int) error {
+		failed := map[int]error{}
+		for i, name := range names {
+			if name == slow {
+				<-ctx.Done()
+			}
+			failed[i] = ctx.Err()
+		}
+		return waybill.Except(failed)
+	}
+}
+
 const allSucceed = "s1 s1 s1 s1"
 
 // These are the tables of docs/many.md. Each case fires a, b, c and d, which have one attempt unless it says otherwise.
@@ -132,6 +146,18 @@ func TestOptionsAndResults(t *testing.T) {
 		"Except and another error": {
 			run: atFirst(errors.Join(waybill.Except(map[int]error{1: errBad}), errBad)), calls: "abcd ab cd", states: allSucceed,
 		},
+		"Except after one event has used up the time": {
+			options: options{Timeout: 300 * time.Millisecond}, run: hangsAt('b'), calls: "abcd bc b c d", states: "s1 f1 s1 s1",
+		},
+		"Except after the whole request has timed out": {
+			options: options{Timeout: 300 * time.Millisecond, Flow: ordered()}, calls: "abcd ab cd c", states: "s1 s1 f1 p0",
+			run: func(ctx context.Context, names string, _ int) error {
+				if strings.Contains(names, "c") {
+					<-ctx.Done()
+				}
+				return waybill.Except(map[int]error{0: ctx.Err()})
+			},
+		},
 
 		"middleware that skips a delivery": {
 			calls: "bcd", states: allSucceed,
@@ -174,6 +200,18 @@ func TestOptionsAndResults(t *testing.T) {
 			bubble.Run(t, name, func(t *testing.T) { test(t, stores.SQLite(t)) })
 		}
 	}
+}
+
+func TestAFailedCallOnlyWaitsUntilItExpires(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		options := waybill.Options{ExpiresAfter: time.Minute, Flow: ordered()}
+		b := setup(t, stores.SQLite(t), options, atFirst(waybill.RetryAfter(time.Hour)))
+		b.fire("abcd")
+		b.start(bridge.Options{})
+		time.Sleep(65 * time.Second)
+		b.expect("abcd", "c0 c0 c0 c0")
+	})
 }
 
 func TestDelayGathers(t *testing.T) {
