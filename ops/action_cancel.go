@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/feature/calls"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
@@ -41,7 +42,8 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 		cancelled, err = cancel.run(ctx, st)
 		return cancelled, 0, err
 	}
-	if onlyCounts := action.DryRun && action.Set == nil; !onlyCounts {
+	onlyCounts := action.DryRun && action.Set == nil
+	if !onlyCounts {
 		if err := port.Of(st).AwaitReplays(ctx, filter); err != nil {
 			return 0, 0, fmt.Errorf("cancel: %w", err)
 		}
@@ -55,6 +57,14 @@ func Cancel(ctx context.Context, st store.Store, filter store.Filter, action Act
 	cancelled, endedAll, err := runTwice(ctx, st, cancel)
 	if err == nil { // now, because workers take deliveries at the same time
 		busy, err = goingOn(ctx, st, cancel, endedAll)
+	}
+	if err == nil && onlyCounts { // a Set keeps the deliveries of a running call, so its count has to include them
+		var inCalls map[int64]int64
+		inCalls, err = calls.Leaders(ctx, st, idsWith(cancel.Set.members, waybill.Pending))
+		busy += len(inCalls)
+		if !action.Running {
+			cancelled -= len(inCalls)
+		}
 	}
 	actionFollows := action.DryRun && cancelled > 0
 	if err == nil && len(keyless) > 0 && !actionFollows && !port.Of(st).InTransaction() {

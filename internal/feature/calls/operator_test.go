@@ -41,6 +41,15 @@ func TestCancelDuringACall(t *testing.T) {
 		events := b.fire("abcde")
 		b.start(bridge.Options{})
 		time.Sleep(time.Second)
+		cancelled, busy, err := ops.Cancel(t.Context(), b.store, store.Filter{Events: events[:4]}, ops.Action{DryRun: true})
+		if cancelled != 1 || busy != 3 {
+			t.Errorf("in a dry run, %d are cancelled and %d busy: %v", cancelled, busy, err)
+		}
+		for i, d := range b.deliveries() {
+			if text := must(ops.Delivery(t.Context(), b.store, d.ID, false)).Text; strings.Contains(text, "yet: running") != (i < 3) {
+				t.Errorf("delivery %d: %s", d.ID, text)
+			}
+		}
 		b.cancel(events[:4], false, 1, 3)
 		in, tx := db.Begin(b.store)
 		if cancelled, busy, err := in.Cancel(t.Context(), store.Filter{Events: events[:4]}); cancelled != 0 || busy != 3 {

@@ -9,6 +9,7 @@ var postgres = dialect{
 	// With available_at = @key, the planner could read the rows of all keys by the primary key.
 	heldAfter: `(available_at, id) > (@key::timestamptz, @after::bigint) AND available_at <= @key::timestamptz
          ORDER BY available_at, id`,
+	inRows:     `id = ANY(@rows::bigint[])`,
 	eventBytes: `octet_length(payload::text) + COALESCE(octet_length(headers::text), 0)`,
 	update: func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation {
 		rows := `id = ANY(@rows::bigint[]) AND ` + condition

@@ -14,7 +14,7 @@ func IsFollower(table, row string) string {
 }
 
 type statements struct {
-	candidates                string
+	candidates, leaders       string
 	mark, claim, limit, tried sqldb.Operation // change some of @rows, and return their ids
 }
 
@@ -23,6 +23,7 @@ type dialect struct {
 	delivery, event string
 	byDue           string // the hint for the index of due rows
 	heldAfter       string // selects and sorts the rows of @key with ids above @after
+	inRows          string // the id is one of @rows
 	eventBytes, now string
 	update          func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation
 }
@@ -50,6 +51,8 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
        cancelled_at IS NOT NULL OR ` + IsFollower(d.delivery, `d`) + ` OR (@ordered AND COALESCE(id > ` + firstUnheld + `, false))
   FROM (SELECT * FROM ` + pending + d.heldAfter + ` LIMIT @page) AS d
  ORDER BY available_at, id`,
+
+		leaders: `SELECT id, leader_id FROM ` + d.delivery + ` AS d WHERE ` + d.inRows + ` AND ` + IsFollower(d.delivery, `d`),
 
 		// A follower's delay ends with its first call, so that it doesn't gather again if that call fails.
 		mark: d.update(`leader_id = @leader, leader_claimed_at = @leader_claimed_at,

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/calls"
 	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/feature/flowrows"
 	"github.com/waybill-go/waybill/internal/storage/flow"
@@ -30,7 +31,8 @@ type Explained struct {
 	BlockedBy, ReplacedBy int64
 	KeyPause              *read.KeyPause
 	Wait                  flow.Wait
-	Interrupted           bool // an operator has cancelled its run
+	Interrupted           bool  // an operator has cancelled its run
+	Leader                int64 // the first delivery of the running OnMany call that this one has joined
 }
 
 // Explain adds to the deliveries of an event what happened to them.
@@ -58,6 +60,10 @@ func Explain(
 	if err != nil {
 		return nil, err
 	}
+	leaders, err := leadersOf(ctx, st, deliveries)
+	if err != nil {
+		return nil, err
+	}
 	details := make([]Explained, len(deliveries))
 	waitsRead := 0
 	for i, delivery := range deliveries {
@@ -65,6 +71,7 @@ func Explain(
 		d.Delivery = delivery
 		d.RecordedAt = recordedAt
 		d.Interrupted = slices.Contains(interrupted, delivery.ID)
+		d.Leader = leaders[delivery.ID]
 		d.History = append([]store.Attempt{}, history[delivery.ID]...) // not null in JSON
 		if n := len(d.History); n > 0 && d.Status.Settled() {
 			d.ReplacedBy = ReplacedBy(d.History[n-1])
@@ -114,6 +121,16 @@ func interruptedRuns(ctx context.Context, st store.Store, deliveries []store.Del
 		return nil, nil
 	}
 	return port.Of(st).Interrupted(ctx, running)
+}
+
+func leadersOf(ctx context.Context, st store.Store, deliveries []store.Delivery) (map[int64]int64, error) {
+	var keyed []int64
+	for _, d := range deliveries {
+		if d.Status == waybill.Pending && d.Target != "" {
+			keyed = append(keyed, d.ID)
+		}
+	}
+	return calls.Leaders(ctx, st, keyed)
 }
 
 // ReplacedBy returns 0 unless a claim has written the attempt. A destination could give the same answer.

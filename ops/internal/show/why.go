@@ -104,6 +104,9 @@ func describeRun(now *read.Overview, d *Explained) (text, fix string) {
 
 // describeOwed says why a pending or queued delivery does not run.
 func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
+	if d.Leader != 0 {
+		return fmt.Sprintf("running in the same call as delivery %d", d.Leader), command.ShowDelivery(d.Leader)
+	}
 	if d.Unplanned {
 		return describeUnplanned(now, d)
 	}
