@@ -53,12 +53,12 @@ func inTransaction(ctx context.Context, st store.Store, f func(writer) error) er
 }
 
 // change returns which of the rows the operation has changed.
-func (w writer) change(operation sqldb.Operation, rows []int64, args named.Args) (map[int64]bool, error) {
+func (w writer) change(operation sqldb.Operation, rows []int64, args ...any) (map[int64]bool, error) {
 	if len(rows) == 0 {
 		return nil, nil
 	}
 	var ids []int64
-	statement := sqldb.Collect(&ids, scan.One[int64], operation(args, named.Args{"rows": rows}))
+	statement := sqldb.Collect(&ids, scan.One[int64], operation(append(args, named.Args{"rows": rows})...))
 	if err := port.Of(w.store).Tables().Planned().WriteAndLock(w.ctx, statement); err != nil {
 		return nil, err
 	}

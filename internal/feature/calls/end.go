@@ -41,6 +41,9 @@ func (c Call) End(ctx context.Context, st store.Store, ending Ending) (recorded 
 		if err != nil {
 			return err
 		}
+		if err := c.succeedDirectly(w, ending.Outcomes, outcomes); err != nil {
+			return err
+		}
 		var pending []int64
 		for _, d := range c.Followers {
 			if outcomes[d.ID].Status == waybill.Pending {
@@ -55,6 +58,33 @@ func (c Call) End(ctx context.Context, st store.Store, ending Ending) (recorded 
 	return recorded, err
 }
 
+func (c Call) claims() named.Args {
+	return named.Args{
+		"leader": c.Leader.DeliveryID, "leader_claimed_at": c.Leader.ClaimedAt,
+		"worker": c.Leader.ClaimedBy, "claimed_at": c.Followers[0].ClaimedAt,
+	}
+}
+
+// isDirect reports whether a follower with this outcome moves to the history without being claimed first.
+func (w writer) isDirect(ack store.Ack) bool {
+	return w.sql.succeed != nil && ack.Status == waybill.Succeeded && ack.Answer == ""
+}
+
+// succeedDirectly adds to recorded. It doesn't ask for the key's next turn, because the leader's outcome does.
+func (c Call) succeedDirectly(w writer, outcomes, recorded Outcomes) error {
+	var rows []int64
+	for _, d := range c.Followers {
+		if w.isDirect(outcomes[d.ID]) {
+			rows = append(rows, d.ID)
+		}
+	}
+	moved, err := w.change(w.sql.succeed, rows, c.claims())
+	for id := range moved {
+		recorded[id] = outcomes[id]
+	}
+	return err
+}
+
 // claimFollowers returns the acks of the followers that it has claimed, in order.
 func (c Call) claimFollowers(w writer, outcomes Outcomes) (acks []store.Ack, err error) {
 	type kind struct {
@@ -67,13 +97,13 @@ func (c Call) claimFollowers(w writer, outcomes Outcomes) (acks []store.Ack, err
 	}
 	rows := map[kind][]int64{}
 	for _, d := range c.Followers {
-		rows[kindOf(d)] = append(rows[kindOf(d)], d.ID)
+		if !w.isDirect(outcomes[d.ID]) {
+			rows[kindOf(d)] = append(rows[kindOf(d)], d.ID)
+		}
 	}
 	claimed := map[kind]map[int64]bool{}
 	for k, ids := range rows {
-		claimed[k], err = w.change(w.sql.claim, ids, named.Args{
-			"leader": c.Leader.DeliveryID, "leader_claimed_at": c.Leader.ClaimedAt,
-			"worker": c.Leader.ClaimedBy, "claimed_at": c.Followers[0].ClaimedAt,
+		claimed[k], err = w.change(w.sql.claim, ids, c.claims(), named.Args{
 			"has_outcome": k.status != "", "is_attempt": k.isAttempt,
 			"succeeds": k.status == waybill.Succeeded, "cancels": k.status == waybill.Cancelled,
 		})

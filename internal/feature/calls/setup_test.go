@@ -44,7 +44,9 @@ func setup(t *testing.T, db *stores.Database, options waybill.Options, run answe
 				t.Errorf("event %s has the delivery of %s", changes[i].Name, own.Name)
 			}
 			names += changes[i].Name
-			d.Answer = changes[i].Name
+			if changes[i].Name == "b" { // PostgreSQL has another statement for successes without an answer
+				d.Answer = "b"
+			}
 		}
 		call := b.note(names)
 		if run == nil {

@@ -16,6 +16,7 @@ func IsFollower(table, row string) string {
 type statements struct {
 	candidates, leaders       string
 	mark, claim, limit, tried sqldb.Operation // change some of @rows, and return their ids
+	succeed                   sqldb.Operation `sql:"optional"` // claim and ack in one
 }
 
 // dialect has the parts that differ between the databases.
@@ -26,6 +27,7 @@ type dialect struct {
 	inRows          string // the id is one of @rows
 	eventBytes, now string
 	update          func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation
+	succeed         sqldb.Operation
 }
 
 // A cancelled follower gets the times of a run. Without them, it would seem to have been cancelled while it waited.
@@ -33,6 +35,10 @@ const (
 	endsCancelled    = `(@cancels OR (cancelled_at IS NOT NULL AND NOT @succeeds))`
 	startIfCancelled = `CASE WHEN ` + endsCancelled + ` THEN leader_claimed_at END`
 )
+
+// stillFollows is false once a relay, another call or an earlier try of End has changed the row.
+const stillFollows = `status <> 'claimed' AND leader_id = @leader AND leader_claimed_at = @leader_claimed_at
+       AND (claimed_at IS NULL OR claimed_at < @claimed_at)`
 
 func (d dialect) statements() *statements {
 	pending := d.delivery + d.byDue + ` WHERE status = 'pending' AND receiver = @receiver AND `
@@ -65,8 +71,9 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
        enqueued_at = `+startIfCancelled+`, taken_at = `+startIfCancelled+`,
        attempts = attempts + CASE WHEN @is_attempt AND NOT `+endsCancelled+` THEN 1 ELSE 0 END,
        starts = starts + CASE WHEN @is_attempt OR `+endsCancelled+` THEN 1 ELSE 0 END`,
-			`status <> 'claimed' AND leader_id = @leader AND leader_claimed_at = @leader_claimed_at
-       AND (claimed_at IS NULL OR claimed_at < @claimed_at) AND (@has_outcome OR cancelled_at IS NOT NULL)`, sqldb.AwaitLocked),
+			stillFollows+` AND (@has_outcome OR cancelled_at IS NOT NULL)`, sqldb.AwaitLocked),
+
+		succeed: d.succeed,
 
 		limit: d.update(`call_limit = @size`, `leader_id = @leader`, sqldb.AwaitLocked),
 

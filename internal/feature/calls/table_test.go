@@ -288,3 +288,18 @@ func TestRefusedDeclarations(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowersHaveTheSameHistoryWithAndWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, db, waybill.Options{}, nil)
+		b.fire("abc")
+		b.start(bridge.Options{})
+		time.Sleep(time.Second)
+		b.expect("abc", "s1 s1 s1")
+		if n := db.Count(`history WHERE starts = 1 AND taken_at IS NULL AND enqueued_at IS NULL AND error = ''
+			AND target = 'all' AND claimed_by <> '' AND claimed_at IS NOT NULL`); n != 2 {
+			t.Errorf("%d deliveries have the history of a follower, want 2", n)
+		}
+	})
+}
