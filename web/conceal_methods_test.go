@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/feature/deferral"
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/internal/feature/flowrows"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
@@ -66,7 +67,7 @@ var unconcealedInTables = strings.Fields(
 		"batches.Label " + // it only sets the ids of batches
 		"figures.AddPayloadStarts " + // it takes the texts of a wrapped store from its Events
 		"figures.Estimate " + // it takes the errors of a wrapped store from its Counts and Deliveries
-		"schedule.Name figures.Receivers missed.Receivers missed.Watches") // they return names of tables and receivers
+		"deferral.ParkedReceivers schedule.Name figures.Receivers missed.Receivers missed.Watches") // they return names of tables and receivers
 
 // recordingConcealer keeps the types of the results that it gets.
 type recordingConcealer struct {
@@ -92,6 +93,7 @@ func TestEachMethodOfATableWithTextsCallsConceal(t *testing.T) {
 		}
 		tables := map[string]any{
 			"batches":      batches.TableOf(st),
+			"deferral":     deferral.TableOf(st),
 			"figures":      figures.TableOf(st),
 			"flowrows":     flowrows.TableOf(st),
 			"incoming":     incoming.TableOf(st),
