@@ -76,7 +76,7 @@ func Read(in io.Reader, name string, format Format) (*Jobs, error) {
 		return nil, cmp.Or(failure, err)
 	case r.layout != nil && r.splitter.open:
 		return nil, r.inLine(r.splitter.row.line, errOpenQuote)
-	case len(r.jobs) == 0:
+	case len(r.due) == 0:
 		return nil, fmt.Errorf("%s is empty: export one row for each job, with its time and its run time", name)
 	case r.unsettled != nil:
 		return nil, r.unsettled
@@ -92,10 +92,11 @@ type reader struct {
 	sampled int // bytes
 
 	first   time.Time
-	jobs    []job
-	skipped int // rows without a time
+	due     []time.Duration
+	runs    []time.Duration // empty without such a column, which halves the memory
+	skipped int             // rows without a time
 
-	// Until some date shows whether the day or the month comes first, jobs assumes the day.
+	// Until some date shows whether the day or the month comes first, due assumes the day.
 	ifMonthFirst []time.Duration
 	unsettled    error
 }
@@ -149,7 +150,7 @@ func (r *reader) begin() (err error) {
 func (r *reader) addRow(row row) (err error) {
 	text, j := row.cell(r.time.index), job{run: -1}
 	switch {
-	case len(r.jobs) == MaxRows:
+	case len(r.due) == MaxRows:
 		return fmt.Errorf("a file can have at most %s deliveries: use a part of it", words.Grouped(MaxRows))
 	case len(row.cells) > r.width && filled(row.cells[r.width:]) > 0:
 		return fmt.Errorf("the row has %d columns instead of %d: put quotes around values that contain the separator",
@@ -162,7 +163,7 @@ func (r *reader) addRow(row row) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s is not a time or a number of seconds: %w", shown(text), err)
 	}
-	if len(r.jobs) == 0 {
+	if len(r.due) == 0 {
 		r.first = at
 	}
 	if j.due = at.Sub(r.first); j.due.Abs() > longest {
@@ -180,8 +181,19 @@ func (r *reader) addRow(row row) (err error) {
 	if r.unsettled != nil {
 		r.ifMonthFirst = append(r.ifMonthFirst, other.Sub(r.first))
 	}
-	r.jobs = append(r.jobs, j)
+	r.due = appendDoubling(r.due, j.due)
+	if r.run != nil {
+		r.runs = appendDoubling(r.runs, j.run)
+	}
 	return nil
+}
+
+// appendDoubling allocates twice the final size in all, where append would allocate five times as much.
+func appendDoubling(all []time.Duration, one time.Duration) []time.Duration {
+	if len(all) == cap(all) {
+		all = append(make([]time.Duration, 0, min(2*len(all)+1, MaxRows)), all...)
+	}
+	return append(all, one)
 }
 
 // timeOf reads a time. The two results only differ while the order of day and month is unknown.
@@ -204,7 +216,7 @@ func (r *reader) timeOf(text string) (at, ifMonthFirst time.Time, err error) {
 		if err != nil {
 			r.DateOrder = monthFirst
 			for i, due := range r.ifMonthFirst {
-				r.jobs[len(r.jobs)-len(r.ifMonthFirst)+i].due = due
+				r.due[len(r.due)-len(r.ifMonthFirst)+i] = due
 			}
 		}
 		return r.timeOf(text)
@@ -230,15 +242,21 @@ func sortJobs(jobs []job) {
 }
 
 func (r *reader) result() *Jobs {
-	sortJobs(r.jobs)
-	all := &Jobs{Due: make([]time.Duration, len(r.jobs))}
-	if start := r.first.Add(r.jobs[0].due); start.Year() >= 1990 {
+	jobs := make([]job, len(r.due))
+	for i, due := range r.due {
+		if jobs[i] = (job{due, -1}); r.run != nil {
+			jobs[i].run = r.runs[i]
+		}
+	}
+	sortJobs(jobs)
+	all := &Jobs{Due: r.due}
+	if start := r.first.Add(jobs[0].due); start.Year() >= 1990 {
 		all.Start = start.UTC()
 	}
 	var known []time.Duration
-	wholeMinutes := len(r.jobs) > 1
-	for i, j := range r.jobs {
-		all.Due[i] = j.due - r.jobs[0].due
+	wholeMinutes := len(jobs) > 1
+	for i, j := range jobs {
+		all.Due[i] = j.due - jobs[0].due
 		wholeMinutes = wholeMinutes && j.due%time.Minute == 0
 		if j.run >= 0 {
 			known = append(known, j.run)
@@ -253,14 +271,14 @@ func (r *reader) result() *Jobs {
 	note(r.time.is(laterName) && !r.time.is(arrivalName),
 		"If that is when the jobs ran, it hides their bursts, and you need more slots: export when they were enqueued.")
 	if len(known) > 0 {
-		all.Runs = make([]time.Duration, len(r.jobs))
-		for i, j := range r.jobs {
+		all.Runs = r.runs
+		for i, j := range jobs {
 			if all.Runs[i] = j.run; j.run < 0 {
 				all.Runs[i] = known[i%len(known)]
 			}
 		}
 		note(true, "The run times are from "+r.run.title()+".")
-		note(len(known) < len(r.jobs), words.Count(len(r.jobs)-len(known), "missing run time was", "missing run times were")+
+		note(len(known) < len(jobs), words.Count(len(jobs)-len(known), "missing run time was", "missing run times were")+
 			" filled in from other rows.")
 	}
 	note(r.skipped > 0, words.Count(r.skipped, "row without a time was", "rows without a time were")+" left out.")
