@@ -75,15 +75,15 @@ func main() {
 	redis := must(asynq.ParseRedisURI(os.Getenv("REDIS_URL")))
 	config := asynq.Config{Concurrency: 10}
 	store := must(postgres.Open(ctx, db, waybill.NewRegistry()))
-	outbox := must(waybillasynq.NewOutbox(store, redis, config))
-	go outbox.Run(ctx)
+	tasks := must(waybillasynq.NewOutbox(store, redis, config))
+	go tasks.Run(ctx)
 
-	go http.ListenAndServe(os.Getenv("LISTEN"), &shop{db, outbox})
+	go http.ListenAndServe(os.Getenv("LISTEN"), &shop{db, tasks})
 
 	mux := asynq.NewServeMux()
 	mux.HandleFunc(typeReceipt, sendReceipt)
-	server := outbox.NewServer(redis, config)
-	if err := server.Start(outbox.Handler(mux)); err != nil {
+	server := tasks.NewServer(redis, config)
+	if err := server.Start(tasks.Handler(mux)); err != nil {
 		log.Fatal(err)
 	}
 	<-ctx.Done()

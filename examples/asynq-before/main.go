@@ -70,8 +70,9 @@ func main() {
 	db := must(pgxpool.New(ctx, os.Getenv("DATABASE_URL")))
 	redis := must(asynq.ParseRedisURI(os.Getenv("REDIS_URL")))
 	config := asynq.Config{Concurrency: 10}
+	tasks := asynq.NewClient(redis)
 
-	go http.ListenAndServe(os.Getenv("LISTEN"), &shop{db, asynq.NewClient(redis)})
+	go http.ListenAndServe(os.Getenv("LISTEN"), &shop{db, tasks})
 
 	mux := asynq.NewServeMux()
 	mux.HandleFunc(typeReceipt, sendReceipt)
