@@ -155,7 +155,11 @@ func successAfterStop(s *side) {
 	s.awaitReports(1, Blocked)
 	s.do(Stop)
 	s.awaitReports(1, Stopped)
-	s.watch(glance) // the success must not race with what the stop has begun
+	// The success must not race with what the stop has begun. But a transaction is rolled back 10 seconds after the stop,
+	// so there the time has to be left for a pause of the machine.
+	if !s.options.OnTx {
+		s.watch(pause)
+	}
 	s.do(Open)
 	s.allow(patience, s.finished(job))
 	s.restart(Open, EndLeases)
