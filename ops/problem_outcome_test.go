@@ -68,6 +68,18 @@ func TestTheRunsOfAKilledWorkerAreNamed(t *testing.T) {
 	})
 }
 
+func TestSeveralKilledWorkersAreNamed(t *testing.T) {
+	plainTest(t, takes(0), func(b *testBundle) {
+		for _, worker := range []string{"a:7:aa", "b:7:bb"} {
+			b.fireKey("acme", 1)
+			take(b.T, b.Store, worker)
+		}
+		b.serve(4)
+		time.Sleep(40 * time.Second)
+		contains(b.T, b.problems(), "a:7 and b:7 were killed")
+	})
+}
+
 func TestTwoBadDeliveriesAreNoOutage(t *testing.T) {
 	refuses := func(d *waybill.Delivery) error {
 		if d.ID > 3 {

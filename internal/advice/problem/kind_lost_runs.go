@@ -53,10 +53,15 @@ func lostRuns(s *read.State, open []*read.Receiver) (found []Finding) {
 		if len(ids) > 1 {
 			which = "Deliveries " + phrase.List(ids) + " will run again by "
 		}
+		workers = read.SortedSet(workers)
+		who := phrase.List(workers) + " was"
+		if len(workers) > 1 {
+			who = phrase.List(workers) + " were"
+		}
 		found = append(found, about(r, Finding{
 			Kind: LostRuns, Explains: explains, Since: since, Deliveries: int64(len(ids)),
-			What: fmt.Sprintf("%s was killed or lost write access to the database while running %s to %s",
-				phrase.List(read.SortedSet(workers)), words.Count(len(ids), "delivery", "deliveries"), r.Name),
+			What: fmt.Sprintf("%s killed or lost write access to the database while running %s to %s",
+				who, words.Count(len(ids), "delivery", "deliveries"), r.Name),
 			Details: []string{which + s.Clock(restart) + ", when the lease expires."},
 		}))
 	}
