@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -120,6 +121,9 @@ func (s *pauseSubject) setName(cmd *cobra.Command, st store.Store, name string) 
 func (s pauseSubject) pause(
 	ctx context.Context, st store.Store, length time.Duration, action ops.Action,
 ) (ops.Effect, error) {
+	if err := checkPauseReason(action); err != nil {
+		return ops.Effect{}, err
+	}
 	if s.target != "" {
 		return ops.PauseKey(ctx, st, s.receiver, s.target, length, action)
 	}
@@ -235,6 +239,14 @@ func addPauseFlags(cmd *cobra.Command, length *time.Duration, action *ops.Action
 		}
 		return run(cmd, args)
 	}
+}
+
+// checkPauseReason repeats a check of package ops, whose error can't name the flag because the API also returns it.
+func checkPauseReason(action ops.Action) error {
+	if !action.DryRun && strings.TrimSpace(action.Reason) == "" {
+		return errors.New("pause: the reason is missing: give one for other operators with --reason")
+	}
+	return nil
 }
 
 func (a *app) printEffect(cmd *cobra.Command, effect ops.Effect) error {

@@ -82,7 +82,8 @@ along with their history. It never deletes unfinished deliveries.`,
 	flags.IntVar(&f.batchSize, "batch-size", 100, "maximum number of deliveries to claim at a time")
 	flags.StringVar(&f.id, "worker-id", "", "name to use in the relay's id, instead of host:pid")
 	flags.DurationVar(&f.maxWait, "max-wait", 0,
-		"how long a message should wait in the queue at most (default 10s, or a quarter of the queue lease)")
+		"how long a message should wait in the queue at most "+
+			"(default 10s, or a quarter of the queue lease; lower for flows that expire)")
 	flags.BoolVar(&f.noWindow, "no-window", false, "enqueue all due deliveries at once")
 	fromEnv(flags, "lane", "batch-size", "worker-id", "max-wait")
 	f.addPollFlag(flags)

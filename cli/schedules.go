@@ -62,6 +62,9 @@ pause replaces an earlier one.`,
 	}
 	a.withScheduleChange(cmd, &action,
 		func(ctx context.Context, st store.Store, name string, action ops.Action) (ops.Effect, error) {
+			if err := checkPauseReason(action); err != nil {
+				return ops.Effect{}, err
+			}
 			return ops.PauseSchedule(ctx, st, name, length, action)
 		})
 	addPauseFlags(cmd, &length, &action)

@@ -69,6 +69,28 @@ func TestWrongUsage(t *testing.T) {
 	})
 }
 
+func TestPauseWithoutReasonNamesTheFlag(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		b.succeeds("pause", "mail", "--dry-run")
+		for _, args := range [][]string{{"pause", "mail"}, {"pause", "mail", "--reason", " "}, {"schedules", "pause", "report"}} {
+			b.fails(1, []string{"the reason is missing", "--reason"}, args...)
+		}
+	})
+}
+
+func TestHelpOfMaxWaitMentionsExpiry(t *testing.T) {
+	t.Parallel()
+	relay, _, err := newApp("bridge", waybill.NewRegistry()).root.Find([]string{"relay"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if help := relay.Flag("max-wait").Usage; !strings.Contains(help, "lower for flows that expire") {
+		t.Errorf("the help omits the lower default: %s", help)
+	}
+}
+
 func TestErrorsNameTheLine(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
