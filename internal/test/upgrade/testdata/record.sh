@@ -13,12 +13,14 @@
 #   ./record.sh format7 ef0b0bdf format2/main.go format7/pruned.go
 #   ./record.sh format7-432d472f 432d472f format2/main.go format7-432d472f/parcels.go
 #   ./record.sh format8 73bd5ca2 format2/main.go format7-432d472f/parcels.go format8/nested.go
+#   ./record.sh format9 cfb68188 format2/main.go format9/outcomes.go
 #
 # With format2/mysql.go, it records only MySQL, and needs the client mariadb.
 #
 #   ./record.sh format2 25791ac9 format2/main.go format2/mysql.go format3/outboxes.go format7/pruned.go
 #   ./record.sh format7-432d472f 432d472f format2/main.go format2/mysql.go format7-432d472f/parcels.go
 #   ./record.sh format8 73bd5ca2 format2/main.go format2/mysql.go format7-432d472f/parcels.go format8/nested.go
+#   ./record.sh format9 cfb68188 format2/main.go format2/mysql.go format9/outcomes.go
 set -euo pipefail
 folder=$(cd "$(dirname "${BASH_SOURCE[0]}")/$1" && pwd)
 tree=$(mktemp -d)
