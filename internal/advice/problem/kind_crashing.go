@@ -70,6 +70,8 @@ func crashEvidence(suspects []*read.Suspect) string {
 	if len(suspects) > 1 && suspects[1].Finished == 0 { // a worker that is killed logs nothing that would break the tie
 		text += " These numbers don't single one out, so you may have to pause them in turn, " +
 			"or let the workers search with --quarantine."
+		_, line := pauseOf(suspects[1])
+		text += " If the first pause doesn't help, resume that work and try `" + line + "`."
 	}
 	return text
 }
@@ -96,15 +98,21 @@ func crashRemedy(suspects []*read.Suspect) Remedy {
 	if d, found := mostLost(suspects); found && d.ID == first.Deliveries[0].ID && first.Finished > 0 {
 		return Remedy{fmt.Sprintf(advice, fmt.Sprint("delivery ", d.ID), "cancel it"), command.Cancel(d.ID) + " --running"}
 	}
-	action, line := "pause it", "bridge pause --reason crashes"+command.ReceiverFlag(first.Receiver)
+	action, line := pauseOf(first)
+	return Remedy{fmt.Sprintf(advice, workName(first.WorkKind), action), line}
+}
+
+// pauseOf returns the narrowest pause that holds a suspect, in words and as a command.
+func pauseOf(s *read.Suspect) (action, line string) {
+	action, line = "pause it", "bridge pause --reason crashes"+command.ReceiverFlag(s.Receiver)
 	switch hasKey := func(d store.Delivery) bool { return d.Target != d.TaskType }; {
-	case first.TaskType == "":
-	case slices.ContainsFunc(first.Deliveries, hasKey): // a pause can only select a type through its target
+	case s.TaskType == "":
+	case slices.ContainsFunc(s.Deliveries, hasKey): // a pause can only select a type through its target
 		action = "pause its whole queue"
 	default:
-		line += " --target " + escape.Shell(first.TaskType)
+		line += " --target " + escape.Shell(s.TaskType)
 	}
-	return Remedy{fmt.Sprintf(advice, workName(first.WorkKind), action), line}
+	return action, line
 }
 
 func workName(kind store.WorkKind) string {

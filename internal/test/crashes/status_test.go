@@ -63,7 +63,8 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		b.fire(1, video(time.Minute))
 		b.start(1)
 		b.pass(time.Minute)
-		b.wantProblem("crashing", "thumb (3 lost, 0 finished)", "video (3 lost, 0 finished)", "pause them in turn")
+		b.wantProblem("crashing", "thumb (3 lost, 0 finished)", "video (3 lost, 0 finished)", "pause them in turn",
+			"bridge pause --reason crashes --receiver thumb", "bridge pause --reason crashes --receiver video")
 	})
 	scenario(t, "a rollback", options{sqlite: true, kubernetes: true}, func(b *testBundle) {
 		b.loop(2 * time.Minute)
