@@ -54,8 +54,10 @@ func (e *retryError) Retry() (wait time.Duration, deferred bool) {
 // isn't positive, the delivery is due again right away.
 //
 // Unlike [Defer], it doesn't pause anything, although the later deliveries of an ordered key wait for this one.
-// [Options.GiveUpAfter] and [Options.ExpiresAfter] apply. As with any error, the transaction of an [OnTx] receiver is
-// rolled back.
+// [Options.ExpiresAfter] applies. As with any error, the transaction of an [OnTx] receiver is rolled back.
+//
+// The wait counts towards [Options.GiveUpAfter], so raise that if you snooze for a day or more. Otherwise the next
+// Snooze, [Defer] or [Unavailable] uses up an attempt.
 func Snooze(wait time.Duration) error {
 	return &snoozeError{min(max(wait, time.Millisecond), 365*24*time.Hour)}
 }

@@ -93,7 +93,7 @@ type Hooks struct {
 	Failed    func(lane string, row store.Claimed) // it lost too many runs; with a failure event, calls can overlap
 	Windowed  func(lane string, queue store.QueueState)
 	Listening func(lane string, err error)         // err is why the relay only polls
-	Expired   func(lane string, row store.Claimed) // it was cancelled, and no worker will see it
+	Expired   func(lane string, row store.Claimed) // its ExpiresAfter was up, so the relay has cancelled it
 }
 
 // Relay serves one lane.

@@ -23,8 +23,9 @@ func Slots(load Load, within time.Duration) (int, error) {
 	})
 }
 
-// SlotsForWait is like [Slots], but returns the slots with which deliveries start within a wait. It assumes that they
-// arrive independently of each other, so traffic with bursts needs more.
+// SlotsForWait is like [Slots], but returns the slots with which deliveries start within a wait. The load's Confidence
+// is the share of them that have to. It assumes that they arrive independently of each other, so traffic with bursts
+// needs more.
 func SlotsForWait(load Load, wait time.Duration) (int, error) {
 	return slotsFor(load, value{"wait", wait.Seconds(), 1e-9}, func(other *Load) bool {
 		_, long := other.arrivalWaits()

@@ -14,7 +14,7 @@ type Simulation struct {
 	Arrivals float64         // rows per second that become due later, until the faults and the backlog have ended
 	Steady   bool            // no rows are due at the start, all become due later
 	DueAt    []time.Duration // due time of each row; replaces the three fields above
-	RunTimes []time.Duration // of each row of a sorted DueAt, instead of random ones; may be nil
+	RunTimes []time.Duration // optional run time of each row in DueAt, which must then be sorted
 
 	Workers   int
 	Run       time.Duration // average time of a run

@@ -20,7 +20,7 @@ type Tally struct {
 	// These three count the deliveries that got the status Cancelled. Tables of release 0.9.0 don't keep them.
 
 	ExpiredDeliveries int64 `json:"expired_deliveries,omitempty"` // because of Options.ExpiresAfter
-	Cancelled         int64 `json:"cancelled,omitempty"`          // in a run
+	Cancelled         int64 `json:"cancelled,omitempty"`          // by their receiver, or while they ran
 	// Withdrawn were cancelled or replaced while they waited, until the next sample. AddTally ignores it.
 	Withdrawn int64 `json:"withdrawn,omitempty"`
 }
