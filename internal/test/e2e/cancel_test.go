@@ -24,7 +24,7 @@ func TestCancelsRaceWithTakesAndKills(t *testing.T) {
 		"RabbitMQ": func(b *testBundle) string { return services.RabbitMQ(b) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			parallelButBusy(t)
 			b := setup(t, short, short)
 			b.use(queue(b))
 			raceCancels(b, racedOrders)
@@ -96,7 +96,7 @@ func raceCancels(b *testBundle, orders int) {
 			b.Errorf("delivery %d has started after its cancel", d.ID)
 		case d.Receiver == "reserve" && succeeded != (reserved == 1):
 			b.Errorf("delivery %d is %s with %d reservations", d.ID, d.Status, reserved)
-		case d.Receiver == "notify" && ((succeeded && finished != true) || (arrived && d.Attempts+d.LostRuns == 0)):
+		case d.Receiver == "notify" && ((succeeded && finished != true) || (arrived && d.Attempts+d.LostRuns == 0 && !b.wasExcused(d.ID))):
 			b.Errorf("delivery %d is %s after %d attempts; its request: %v", d.ID, d.Status, d.Attempts, finished)
 		}
 		if cancelled {
@@ -108,4 +108,10 @@ func raceCancels(b *testBundle, orders int) {
 	if n := b.count(twice); n > 0 || len(all) != 2*orders {
 		b.Errorf("%d deliveries, of which %d have two outcomes", len(all), n)
 	}
+}
+
+// wasExcused reports whether a run was interrupted because its lease couldn't be extended, which uses up no attempt.
+func (b *testBundle) wasExcused(id int64) bool {
+	const query = `SELECT count(*) FROM waybill.history WHERE delivery_id = $1 AND outcome = 'deferred' AND strpos(error, $2) > 0`
+	return b.count(query, id, waybill.ErrLeaseLost.Error()) > 0
 }

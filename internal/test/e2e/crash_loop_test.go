@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -102,10 +103,16 @@ func (c *crashLoop) advice(kind string) string {
 	var report ops.Report
 	c.must(json.Unmarshal([]byte(c.run("bridge", "status", "--json")), &report))
 	if i := slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == kind }); i >= 0 {
+		if tie := tieWithMail.FindStringSubmatch(report.Problems[i].Text); tie != nil {
+			return tie[1]
+		}
 		return report.Problems[i].Fix
 	}
 	return ""
 }
+
+// On a slow machine, every crash can come before a mail is acknowledged. The status then has to offer both commands.
+var tieWithMail = regexp.MustCompile("running mail \\(\\d+ lost, 0 finished\\).* try `(.*)`")
 
 func (c *crashLoop) follow(line string) {
 	c.Helper()
@@ -133,14 +140,11 @@ func (c *crashLoop) sendBoth() {
 
 func TestCrashLoop(t *testing.T) {
 	t.Parallel()
-	running := make(chan struct{}, 4) // each case starts a process every second or two
 	for _, queue := range soak.First(1, []string{"outbox", "local", "asynq", "river", "rabbitmq"}) {
 		for _, kind := range soak.First(1, stores.Kinds()) {
 			for _, problem := range []string{"crashing", "quarantined"} {
 				t.Run(queue+"/"+kind.Name+"/"+problem, func(t *testing.T) {
-					t.Parallel()
-					running <- struct{}{}
-					t.Cleanup(func() { <-running })
+					parallelButBusy(t) // it starts a process every second or two
 					c := newCrashLoop(t, kind.New(t, stores.Options{Shared: true}), queue)
 					c.command = append(c.command, fmt.Sprint("--quarantine=", problem == "quarantined"))
 					c.repair(problem)

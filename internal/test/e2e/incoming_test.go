@@ -47,7 +47,7 @@ func TestFireFromSQL(t *testing.T) {
 	t.Parallel()
 	for _, kind := range append(stores.Kinds(), stores.Kind{Name: "pgbouncer"}) {
 		t.Run(kind.Name, func(t *testing.T) {
-			t.Parallel()
+			parallelButBusy(t)
 			b := setupPostings(t, kind.Name, "sql", "serializable")
 			b.env = append(b.env, "WAYBILL_BACKEND="+services.OwnRedis(t).URL)
 			worker := b.start("journal", "worker")

@@ -76,7 +76,7 @@ func TestCallsRaceWithCancelsAndKills(t *testing.T) {
 		{"SQLite", stores.SQLite, local},
 	}) {
 		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
+			parallelButBusy(t)
 			db := p.store(t, stores.Options{Shared: true})
 			b := &testBundle{T: t, store: db.Open(indexer(""))}
 			record := b.file("")

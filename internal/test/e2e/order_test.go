@@ -28,7 +28,7 @@ func TestOrderAndLimits(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"asynq", "river", "rabbitmq", "local", "sqlite"} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+			parallelButBusy(t)
 			setupBank(t, name).prove(bankLoad{deliveries: 400, keys: 40, statements: 50, batch: 6, killGap: 200 * time.Millisecond})
 		})
 	}

@@ -151,7 +151,7 @@ func TestServicesWithSubscriptions(t *testing.T) {
 	for _, kind := range stores.Kinds() {
 		for seed := range uint64(serviceSeeds) {
 			t.Run(fmt.Sprint(kind.Name, "/seed ", seed), func(t *testing.T) {
-				t.Parallel()
+				parallelButBusy(t)
 				d := &deployment{
 					postingsBundle: setupPostings(t, kind.Name, "mail", "stock", "sql"),
 					releases:       map[string]release{},

@@ -60,6 +60,16 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+var busyTests = make(chan struct{}, 4)
+
+// parallelButBusy replaces t.Parallel in a test that keeps the processors busy, and lets only a few of those run at once.
+// With sixteen of them on two cores, short leases expire and processes are killed before they have done any work.
+func parallelButBusy(t *testing.T) {
+	t.Parallel()
+	busyTests <- struct{}{}
+	t.Cleanup(func() { <-busyTests })
+}
+
 // testBundle has a database, a queue and a shop. The shop has one receiver in Go, and one that
 // sends requests to a destination.
 type testBundle struct {
