@@ -55,7 +55,7 @@ func VerifyServer() error { return verifyServer(dequeueHash) }
 const probePatience = 5 * time.Second
 
 func verifyServer(knownHash string) error {
-	closed := redis.NewClient(&redis.Options{Protocol: 2, Dialer: neverDial})
+	closed := offlineClient()
 	closed.Close()
 	probe := &dequeueProbe{UniversalClient: closed, asked: clock.NewSignal()}
 	const slots = 3

@@ -91,12 +91,18 @@ type observation struct {
 	readsOption, seesPanic, readsPage bool // the functions of private.go work
 }
 
-func observe() (*observation, error) {
-	sent := &recorder{}
-	client := redis.NewClient(&redis.Options{
-		Protocol: 2, // with 3, go-redis prepares for notifications of the server
+// offlineClient returns a client that never uses the network.
+func offlineClient() *redis.Client {
+	return redis.NewClient(&redis.Options{
+		Addr:     "127.0.0.1:0", // newer versions of go-redis look up a name, even their default "localhost"
+		Protocol: 2,             // with 3, go-redis prepares for notifications of the server
 		Dialer:   neverDial,
 	})
+}
+
+func observe() (*observation, error) {
+	sent := &recorder{}
+	client := offlineClient()
 	defer client.Close()
 	client.AddHook(sent)
 
