@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -268,9 +269,11 @@ func TestLimitGoesToWorkThatWillNotExpire(t *testing.T) {
 			m.run(newPlainQueue(c.latency), 6)
 			m.fire(c.newsletters, mail("news", ""))
 			m.fireEvery(c.gap, time.Minute, mail("code", ""))
+			synctest.Wait() // or a run at this very moment could count, as well as one at the end
 			codes.Store(0)
 			news.Store(0)
 			m.fireEvery(c.gap, 30*time.Second, mail("code", ""))
+			synctest.Wait()
 			t.Logf("%d codes and %d newsletters", codes.Load(), news.Load())
 			if n := codes.Load(); n < c.least || n > c.most || (c.newsletters > 0 && news.Load() < 140) {
 				t.Errorf("want %d to %d codes, and busy slots", c.least, c.most)
