@@ -123,9 +123,11 @@ func (c *config) idleRequests() benchCase {
 	l := c.load(0, appSlots)
 	l.Length = c.idle
 	waybill := []system.System{system.Local, system.AsynqLane, system.AsynqOutbox}
+	rabbit := system.RabbitOutbox
+	rabbit.Name += "-rabbitmq" // both Outboxes have the same name
 	b := benchCase{
 		name: "idle", title: "requests without work", once: true, off: c.idle == 0,
-		rows: c.systems(load.Load.Idle, l, append(waybill, system.PollingOutbox, system.QuickAsynq, system.River)...),
+		rows: c.systems(load.Load.Idle, l, append(waybill, rabbit, system.PollingOutbox, system.QuickAsynq, system.River)...),
 	}
 	for _, s := range waybill {
 		b.goals = append(b.goals, goal{System: s.Name, Figure: load.Transactions, AtMost: 2})
