@@ -3,6 +3,7 @@ package problem
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
@@ -70,8 +71,6 @@ func crashEvidence(suspects []*read.Suspect) string {
 	if len(suspects) > 1 && suspects[1].Finished == 0 { // a worker that is killed logs nothing that would break the tie
 		text += " These numbers don't single one out, so you may have to pause them in turn, " +
 			"or let the workers search with --quarantine."
-		_, line := pauseOf(suspects[1])
-		text += " If the first pause doesn't help, resume that work and try `" + line + "`."
 	}
 	return text
 }
@@ -93,13 +92,24 @@ func crashRemedy(suspects []*read.Suspect) Remedy {
 	if len(suspects) == 0 {
 		return Remedy{}
 	}
-	const advice = "A rollback or more memory may help. If the logs point to %s, %s so that other work can go on:"
 	first := suspects[0]
-	if d, found := mostLost(suspects); found && d.ID == first.Deliveries[0].ID && first.Finished > 0 {
-		return Remedy{fmt.Sprintf(advice, fmt.Sprint("delivery ", d.ID), "cancel it"), command.Cancel(d.ID) + " --running"}
-	}
+	name := workName(first.WorkKind)
 	action, line := pauseOf(first)
-	return Remedy{fmt.Sprintf(advice, workName(first.WorkKind), action), line}
+	if d, found := mostLost(suspects); found && d.ID == first.Deliveries[0].ID && first.Finished > 0 {
+		name, action, line = fmt.Sprint("delivery ", d.ID), "cancel it", command.Cancel(d.ID)+" --running"
+	}
+	const advice = "A rollback or more memory may help. %sIf the logs point to %s, %s so that other work can go on:"
+	return Remedy{fmt.Sprintf(advice, otherPause(suspects[1:], line), name, action), line}
+}
+
+// otherPause returns a sentence about the next suspect that has finished nothing and needs a different command, or "".
+func otherPause(suspects []*read.Suspect, advised string) string {
+	for _, s := range suspects {
+		if action, line := pauseOf(s); s.Finished == 0 && line != advised && !strings.Contains(line, "`") {
+			return fmt.Sprintf("If you suspect %s, %s with `%s`. ", workName(s.WorkKind), action, line)
+		}
+	}
+	return ""
 }
 
 // pauseOf returns the narrowest pause that holds a suspect, in words and as a command.
@@ -115,11 +125,13 @@ func pauseOf(s *read.Suspect) (action, line string) {
 	return action, line
 }
 
+// workName replaces backticks, because the dashboard would show the text between them as a command that we advise.
 func workName(kind store.WorkKind) string {
-	if kind.TaskType == "" {
-		return stored.ShownName(kind.Receiver)
+	name := stored.ShownName(kind.Receiver)
+	if kind.TaskType != "" {
+		name = "task type " + phrase.Brief(kind.TaskType) + " in " + name
 	}
-	return "task type " + phrase.Brief(kind.TaskType) + " in " + stored.ShownName(kind.Receiver)
+	return strings.ReplaceAll(name, "`", "'")
 }
 
 // holdLeases reports whether runs of lost workers are still waiting for their leases. Relays usually end those early.

@@ -112,7 +112,7 @@ func (c *crashLoop) advice(kind string) string {
 }
 
 // On a slow machine, every crash can come before a mail is acknowledged. The status then has to offer both commands.
-var tieWithMail = regexp.MustCompile("running mail \\(\\d+ lost, 0 finished\\).* try `(.*)`")
+var tieWithMail = regexp.MustCompile("(?s)running (?:task type )?mail [^(]*\\(\\d+ lost, 0 finished\\).* with `(.*)`")
 
 func (c *crashLoop) follow(line string) {
 	c.Helper()
