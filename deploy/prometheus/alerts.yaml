@@ -77,7 +77,7 @@ groups:
         annotations:
           summary: Deliveries to {{ $labels.receiver }} are quarantined, because they seem to crash their workers
           description: "{{ $value }} deliveries are waiting. Deploy a fix, or roll back."
-          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#no-relay-or-no-worker-runs
+          runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#workers-keep-crashing
 
       - alert: WaybillQueueDown
         expr: max by (job, lane) (waybill_problems{kind="queue_down"})
