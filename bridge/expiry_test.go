@@ -331,6 +331,12 @@ func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 	t.Parallel()
 	const gap, length = 2 * time.Second, 4 * time.Minute
 	code := mail("code", "")
+	bursts := func(m *mailer) {
+		for range length / time.Minute {
+			m.fire(30, code)
+			time.Sleep(time.Minute)
+		}
+	}
 	for name, c := range map[string]struct {
 		takes    time.Duration
 		flow     *waybill.Flow
@@ -348,6 +354,14 @@ func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 		}},
 		"a limit": {
 			flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10, Per: time.Minute}}, want: "bridge limit",
+			incident: func(m *mailer) { m.fireEvery(gap, length, code) },
+		},
+		"a limit, between bursts": {
+			flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10, Per: time.Minute}}, want: "bridge limit", incident: bursts,
+		},
+		"too few slots, between bursts": {takes: 6 * time.Second, want: "bridge size --live", incident: bursts},
+		"too few slots below a limit": {
+			takes: 7 * time.Second, flow: &waybill.Flow{Limit: waybill.Limit{Rate: 100, Per: time.Second}}, want: "bridge size --live",
 			incident: func(m *mailer) { m.fireEvery(gap, length, code) },
 		},
 		"errors": {want: "535 wrong password", incident: func(m *mailer) { m.fireEvery(5*gap, length, mail("code", "refuse")) }},

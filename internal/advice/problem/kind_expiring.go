@@ -117,9 +117,14 @@ func causeOfExpiries(s *read.State, r *read.Receiver) (cause string, remedy Reme
 			"Adding workers won't help. This command shows the limits, and has flags to change them:", command.Limits(r.Key),
 		}
 	}
+	advice := "Add slots, or give the receiver its own lane if it waits behind other work. "
+	if r.Flow != nil && read.HasRules(r.Flow) { // once a burst has expired, nothing shows what it was waiting for
+		advice = "If slots are free while they wait, check the receiver's limits with `" + command.Limits(r.Key) + "`. " +
+			"Otherwise, add slots or give the receiver its own lane. "
+	}
 	slots, busy := s.Slots(r.Lane)
 	return fmt.Sprintf("They don't start in time. The lane is using %d of its %d worker slots.", busy, slots), Remedy{
-		"Add slots, or give the receiver its own lane if it waits behind other work. To see how many slots you need:",
+		advice + "To see how many slots you need:",
 		"bridge size --live --lane " + escape.Shell(cmp.Or(r.Lane, waybill.DefaultLane)),
 	}
 }
