@@ -203,17 +203,17 @@ bench-replay: ## compare the planner's forecast for a CSV file with real workers
 incident: ## run a burst that takes longer than its lease, with and without the window (ARGS=-all: with faults)
 	@$(WITH_DURABLE_SERVICES); $(GO) run ./bench/incident $(ARGS)
 
-# The long tests have time limits, so they run last and alone. The other two parts use different sets of servers. This
-# uses xargs because `make -j` would pass its job server in MAKEFLAGS to the tests that call make.
-soak: ## run soak-race and soak-random side by side, and then soak-long (with PKG: all its tests at full length)
+# The long tests mostly wait, but they have time limits. So only soak-random runs beside them, at the lowest priority and
+# on other servers. This uses xargs because `make -j` would pass its job server in MAKEFLAGS to the tests that call make.
+soak: ## run soak-long and soak-random side by side, and then soak-race (with PKG: all its tests at full length)
 	@$(if $(ALL),$(WITH_TOOLS); $(call ON_SETS,2 3))
 	@passed=true; \
-	$(if $(ALL),echo soak-random soak-race | xargs -n 1 -P $(if $(IN_TURN),1,2) $(MAKE) --no-print-directory || passed=false;) \
-	$(MAKE) --no-print-directory soak-long && $$passed \
+	echo soak-long $(if $(ALL),soak-random) | xargs -n 1 -P $(if $(IN_TURN),1,2) $(MAKE) --no-print-directory || passed=false; \
+	$(if $(ALL),$(MAKE) --no-print-directory soak-race &&) $$passed \
 	|| { echo 'The soak has failed. Search the output above for FAIL.' >&2; exit 1; }
 
 soak-race: ## run all tests of relays, workers and queues with the race detector, including the system tests
-	@$(MAKE) --no-print-directory race-all PKG='./internal/test/e2e ./bridge $(CONCURRENT)'
+	@$(MAKE) --no-print-directory race-all SETS='$(SETS)' PKG='./internal/test/e2e ./bridge $(CONCURRENT)'
 
 soak-long: RUN = $(if $(ALL),$(shell $(SELECT) long-tests),.)
 soak-long: ## run the long tests with faults
@@ -221,10 +221,10 @@ soak-long: ## run the long tests with faults
 	$(TOTALS) $@ $(call ON_SETS,1) $(SOAK) $(call PACKAGES_OF,long,./internal/test/e2e ./internal/test/upgrade) \
 	$(if $(ALL),&& (cd $(SQLMODULE) && $(SOAK) -run . .) && (cd $(PEERS) && $(SOAK) -run . .))
 
-# These tests run in simulated time, so they can make do with the CPU that soak-race leaves.
+# These tests run in simulated time, so they can make do with the CPU that soak-long leaves.
 soak-random: RUN = $(shell $(SELECT) random-tests)
 soak-random: ## run the random quick tests with all their seeds
-	@$(WITH_SERVICES); $(TOTALS) $@ nice -n 5 $(call ON_SETS,$(if $(ALL),2 3,1)) $(SOAK) -cpu 1 $(call PACKAGES_OF,random,./internal/test/truth)
+	@$(WITH_SERVICES); $(TOTALS) $@ nice -n 19 $(call ON_SETS,$(if $(ALL),2 3,1)) $(SOAK) -cpu 1 $(call PACKAGES_OF,random,./internal/test/truth)
 
 # Without a package as its argument, go test prints the output at once.
 matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)
