@@ -172,7 +172,10 @@ var otherWords = []struct{ field, words, remedy string }{
 	{"cron", "spec when", ""},
 	{"cron", "timezone time_zone tz cron_tz zone location",
 		"put the zone into cron, as in cron: 'CRON_TZ=Europe/Berlin 0 6 * * *'"},
-	{"flow", "by ordered order latest", "put it into flow, as in flow: {by: customer.id, ordered: true}"},
+	{"http", "method headers sign wait_while_down",
+		"put it into http, as in http: {url: 'https://crm.example', method: PUT}"},
+	{"exec", "dir env defer_for permanent_exit", "put it into exec, as in exec: {command: [upload], dir: /srv}"},
+	{"flow", "by ordered order latest skip_failed", "put it into flow, as in flow: {by: customer.id, ordered: true}"},
 	{"flow", "rate burst concurrency limit per_key", limitRemedy},
 	{"per_key", "rate burst concurrency", limitRemedy},
 }
