@@ -359,6 +359,14 @@ func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 		"a limit, between bursts": {
 			flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10, Per: time.Minute}}, want: "bridge limit", incident: bursts,
 		},
+		"order, between bursts": {
+			takes: 6 * time.Second, want: "more distinct keys", incident: bursts,
+			flow: &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(string) string { return "ann" })},
+		},
+		"order": {
+			takes: 6 * time.Second, want: "more distinct keys", incident: func(m *mailer) { m.fireEvery(gap, length, code) },
+			flow: &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(string) string { return "ann" })},
+		},
 		"too few slots, between bursts": {takes: 6 * time.Second, want: "bridge size --live", incident: bursts},
 		"too few slots below a limit": {
 			takes: 7 * time.Second, flow: &waybill.Flow{Limit: waybill.Limit{Rate: 100, Per: time.Second}}, want: "bridge size --live",

@@ -113,14 +113,15 @@ func causeOfExpiries(s *read.State, r *read.Receiver) (cause string, remedy Reme
 		}
 	}
 	if r.IsLimited() {
-		return r.Waits.Text + ".", Remedy{
-			"Adding workers won't help. This command shows the limits, and has flags to change them:", command.Limits(r.Key),
-		}
+		return r.Waits.Text + ".", limitRemedy(r)
 	}
 	advice := "Add slots, or give the receiver its own lane if it waits behind other work. "
 	if r.Flow != nil && read.HasRules(r.Flow) { // once a burst has expired, nothing shows what it was waiting for
-		advice = "If slots are free while they wait, check the receiver's limits with `" + command.Limits(r.Key) + "`. " +
-			"Otherwise, add slots or give the receiver its own lane. "
+		step := "check the receiver's limits with `" + command.Limits(r.Key) + "`"
+		if r.Flow.Rules.Ordered {
+			step = "try shorter runs or more distinct keys, and " + step
+		}
+		advice = "If slots are free while they wait, " + step + ". Otherwise, add slots or give the receiver its own lane. "
 	}
 	slots, busy := s.Slots(r.Lane)
 	return fmt.Sprintf("They don't start in time. The lane is using %d of its %d worker slots.", busy, slots), Remedy{

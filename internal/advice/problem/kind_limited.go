@@ -18,8 +18,6 @@ var limitedKind = definition{
 	Kind:    Limited,
 	Meaning: "Deliveries have been waiting for 5 minutes because of a limit, and the backlog is growing.",
 	Reads:   justFreed,
-	Remedy: forReceiver("Adding workers won't help. This command shows the limits, and has flags to change them:",
-		command.Limits),
 	Buttons: showLimits,
 }
 
@@ -48,21 +46,27 @@ func limited(s *read.State, open []*read.Receiver) (found []Finding) {
 			continue
 		}
 		grows := Finding{
-			Kind: Limited, Since: r.WaitsSince, Deliveries: r.Waits.Limited,
+			Kind: Limited, Since: r.WaitsSince, Deliveries: r.Waits.Limited, Remedy: limitRemedy(r),
 			What: fmt.Sprintf("the backlog of %s is growing: %s", r.Name, r.Waits.Text),
 		}
 		if r.InPerMinute != nil {
 			grows.Details = []string{ratesText(*r.InPerMinute, r.DonePerMinute)}
 		}
-		if r.Waits.Reason == flow.Order || r.Waits.Reason == flow.Deferred {
-			grows.Remedy = Remedy{
-				Advice:  "Adding workers won't help, but shorter runs or more distinct keys will. To see what is running:",
-				Command: command.Running,
-			}
-		}
 		found = append(found, causeOf(r, grows))
 	}
 	return found
+}
+
+// limitRemedy only advises a change of the limits if an operator can raise the one that the deliveries are waiting for.
+func limitRemedy(r *read.Receiver) Remedy {
+	if r.Waits.Reason == flow.Order || r.Waits.Reason == flow.Deferred {
+		return Remedy{
+			"Adding workers won't help, but shorter runs or more distinct keys will. To see what is running:", command.Running,
+		}
+	}
+	return Remedy{
+		"Adding workers won't help. This command shows the limits, and has flags to change them:", command.Limits(r.Key),
+	}
 }
 
 func showLimits(f Finding) []Button {
