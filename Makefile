@@ -83,7 +83,8 @@ SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|Tes
 SOME_OF_TOOLS  = TestWatchers|TestAClientThatLeaves|TestLive|TestGauges
 SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 
-SOAK = $(TEST) -tags soak -count 1 -timeout $$((2 * $(LONGER)))h $(ARGS)
+# A package of soak-random may hardly get any CPU until soak-long has finished, which takes two hours on two cores.
+SOAK = $(TEST) -tags soak -count 1 -timeout $$((4 * $(LONGER)))h $(ARGS)
 
 .DEFAULT_GOAL := help
 .PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule kafka bench-kafka lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random macos matrix services services-stop
