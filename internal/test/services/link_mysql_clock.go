@@ -7,12 +7,18 @@ import (
 )
 
 // serverClock is how Waybill reads the time in MySQL. The server's own clock cannot be set to a year after 2038, so a link
-// replaces this text by the time of the bubble. The server's timeouts still count on the wall clock.
+// replaces this text by the time of the bubble. The server's lock timeouts still count on the wall clock.
 const serverClock = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))`
 
 func withSimulatedClock(packet []byte) []byte {
 	now := fmt.Appendf(nil, "%*d", len(serverClock), time.Now().UnixMicro()) // the packet keeps its length
 	return bytes.ReplaceAll(packet, []byte(serverClock), now)
+}
+
+// withoutIdleTimeout makes a SET of wait_timeout change the variable @wait_timeout instead. Pools close their idle
+// connections in simulated time, so on a busy machine the server would close them first.
+func withoutIdleTimeout(packet []byte) []byte {
+	return bytes.ReplaceAll(packet, []byte(" wait_timeout = "), []byte(" @wait_timeout= ")) // the same length
 }
 
 type statementID [4]byte
@@ -29,7 +35,7 @@ type timedStatement struct {
 func (p *mysqlProtocol) setClock(command byte, packet []byte) []byte {
 	switch isFirst := packet[3] == 0; {
 	case command == comQuery:
-		return withSimulatedClock(packet)
+		return withSimulatedClock(withoutIdleTimeout(packet))
 	case command == comPrepare:
 		original := bytes.Clone(packet)
 		p.onPrepared = func(id statementID) {

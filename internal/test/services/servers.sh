@@ -93,7 +93,6 @@ mariadb_start() {
 		port = $port
 		socket = $dir/socket
 		pid_file = $dir/pid
-		log_error = $dir/log
 		skip_name_resolve
 		loose_innodb_snapshot_isolation = ON
 		max_connections = 2000
