@@ -83,7 +83,7 @@ SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|Tes
 SOME_OF_TOOLS  = TestWatchers|TestAClientThatLeaves|TestLive|TestGauges
 SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 
-# A package of soak-random may hardly get any CPU until soak-long has finished, which takes two hours on two cores.
+# A package of soak-random may hardly get any CPU until soak-long has finished, which takes hours on two cores.
 SOAK = $(TEST) -tags soak -count 1 -timeout $$((4 * $(LONGER)))h $(ARGS)
 
 .DEFAULT_GOAL := help
