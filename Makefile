@@ -54,7 +54,8 @@ TOTALS = '$(abspath internal/test/totals.sh)'
 TEST   = $(GO) test -vet=off -run '$(RUN)'
 # System tests need -count 1, because Go's test cache does not notice a change of the programs that they start.
 SYSTEM = $(call ON_SETS,$(SETS)) $(TEST) -tags system -count 1 -timeout 20m
-RACE   = -race $(RACEFLAGS) -count 1 -timeout 20m $(ARGS)
+# In race-all, the tests of package bridge take more than 20 minutes if they have to share two cores.
+RACE   = -race $(RACEFLAGS) -count 1 -timeout $(if $(filter race-all,$@),1h,20m) $(ARGS)
 # This compiles on all cores. `go test` reports the errors.
 COMPILE = >/dev/null 2>&1 $(GO) list -export -test
 
