@@ -205,7 +205,7 @@ func dropAbandonedMySQL(t testing.TB, server string) {
 		return err
 	})
 	for _, name := range names {
-		if abandoned(name, started) {
+		if abandoned(prefix, name, started) {
 			dropMySQL(t, server, name)
 		}
 	}

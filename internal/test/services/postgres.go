@@ -23,7 +23,7 @@ func Postgres(t testing.TB) string {
 	admin := env(t, "WAYBILL_TEST_POSTGRES")
 	name := fresh()
 	own := databaseURL(t, admin, name)
-	postgresOnce.Do(func() { dropAbandoned(t, admin) })
+	postgresOnce.Do(func() { dropAbandoned(t, admin, prefix) })
 
 	// template0 never has sessions, so the statement does not wait.
 	PostgresExec(t, admin, "CREATE DATABASE "+name+" TEMPLATE template0")
@@ -175,13 +175,13 @@ func selectValue[T any](t testing.TB, conn *pgx.Conn, sql string, args ...any) (
 }
 
 // dropAbandoned drops the databases of killed tests.
-func dropAbandoned(t testing.TB, admin string) {
+func dropAbandoned(t testing.TB, admin, prefix string) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	conn := login(t, admin)
 	defer conn.Close(ctx)
 	for _, name := range selectValue[[]string](t, conn, "SELECT array_agg(datname::text) FROM pg_database") {
-		if abandoned(name, started) {
+		if abandoned(prefix, name, started) {
 			// The error does not matter, because another process may do the same.
 			_, _ = conn.Exec(ctx, "DROP DATABASE IF EXISTS "+pgx.Identifier{name}.Sanitize())
 		}

@@ -33,7 +33,7 @@ func RabbitMQ(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rabbitmqOnce.Do(func() { api.deleteAbandoned() })
+	rabbitmqOnce.Do(func() { api.deleteAbandoned(prefix) })
 
 	name := fresh()
 	if err := api.do(http.MethodPut, "/api/vhosts/"+name, "{}", nil); err != nil {
@@ -183,7 +183,7 @@ func (m *management) do(method, path, body string, out any) error {
 
 // deleteAbandoned deletes the virtual hosts of killed tests. Its errors do not matter,
 // because another process may do the same.
-func (m *management) deleteAbandoned() {
+func (m *management) deleteAbandoned(prefix string) {
 	var hosts []struct {
 		Name string `json:"name"`
 	}
@@ -191,7 +191,7 @@ func (m *management) deleteAbandoned() {
 		return
 	}
 	for _, host := range hosts {
-		if abandoned(host.Name, time.Now()) {
+		if abandoned(prefix, host.Name, time.Now()) {
 			_ = m.do(http.MethodDelete, "/api/vhosts/"+host.Name, "", nil)
 		}
 	}

@@ -34,14 +34,14 @@ const prefix = "waybill_test_"
 var started = time.Now()
 
 // fresh returns a unique name that contains the time.
-func fresh() string { return madeAt(started) }
+func fresh() string { return madeAt(prefix, started) }
 
-func madeAt(t time.Time) string {
+func madeAt(prefix string, t time.Time) string {
 	return prefix + strconv.FormatInt(t.Unix(), 36) + "_" + random(5)
 }
 
-// abandoned reports whether a name is so old that its test has ended.
-func abandoned(name string, now time.Time) bool {
+// abandoned reports whether a name with this prefix is so old that its test has ended.
+func abandoned(prefix, name string, now time.Time) bool {
 	rest, ok := strings.CutPrefix(name, prefix)
 	if !ok {
 		return false

@@ -100,12 +100,14 @@ func TestRabbitMQIsolatesTests(t *testing.T) {
 
 func TestLeftoversOfKilledTestsAreRemoved(t *testing.T) {
 	t.Parallel()
-	old := madeAt(time.Now().Add(-leftover - time.Minute))
+	// With the usual prefix, another test could remove the leftovers while this one is still creating them.
+	own := fresh() + "_"
+	old := madeAt(own, started.Add(-leftover-time.Minute))
 
 	admin := os.Getenv("WAYBILL_TEST_POSTGRES")
 	conn := connect(t, admin)
 	mustExec(t, conn, "CREATE DATABASE "+old+" TEMPLATE template0")
-	dropAbandoned(t, admin)
+	dropAbandoned(t, admin, own)
 	if left := scan[int](t, conn, "SELECT count(*)::int FROM pg_database WHERE datname = $1", old); left != 0 {
 		t.Errorf("database %s is still there", old)
 	}
@@ -121,7 +123,7 @@ func TestLeftoversOfKilledTestsAreRemoved(t *testing.T) {
 	if err := api.do(http.MethodPut, "/api/vhosts/"+old, "{}", nil); err != nil {
 		t.Fatal(err)
 	}
-	api.deleteAbandoned()
+	api.deleteAbandoned(own)
 	if err := api.do(http.MethodGet, "/api/vhosts/"+old, "", nil); err == nil {
 		t.Errorf("virtual host %s is still there", old)
 	}

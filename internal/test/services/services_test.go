@@ -47,7 +47,7 @@ func TestAbandoned(t *testing.T) {
 		{prefix + "thing", now.Add(1000 * time.Hour), false},
 		{prefix + "no-time_x", now.Add(1000 * time.Hour), false},
 	} {
-		if got := abandoned(c.name, c.at); got != c.want {
+		if got := abandoned(prefix, c.name, c.at); got != c.want {
 			t.Errorf("abandoned(%q) after %v = %v", c.name, c.at.Sub(now), got)
 		}
 	}
