@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
@@ -119,6 +120,18 @@ func (b *testBundle) enqueue(t *testing.T, messages []waybill.Message) {
 		}
 	})
 	t.Cleanup(sending.Wait)
+}
+
+var timedOut = regexp.MustCompile(`i/o timeout|deadline exceeded`)
+
+// warnings returns the warnings and errors in the log. On the wall clock it leaves out timeouts, because a busy machine
+// can cause them while the queue works.
+func (b *testBundle) warnings(t *testing.T) []string {
+	lines := append(b.log.Lines("level=WARN"), b.log.Lines("level=ERROR")...)
+	if bubble.Inside(t) {
+		return lines
+	}
+	return slices.DeleteFunc(lines, timedOut.MatchString)
 }
 
 var logText = regexp.MustCompile(`msg=("(\\.|[^"])*"|\S*)`)

@@ -4,11 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
@@ -52,5 +55,21 @@ func TestWarningsCanHaveAnyWords(t *testing.T) {
 		queue := channelQueue{make(chan []byte, 100), logger}
 		inject := func(_ *testing.T, body []byte) { queue.bodies <- body }
 		notAMessage(t, newTestBundle(Harness{Backend: queue, Inject: inject}, log))
+	})
+}
+
+func TestTimeoutsOnlyCountAsWarningsInSimulatedTime(t *testing.T) {
+	logger, log := logtest.New()
+	logger.Warn("cannot subscribe", "error", os.ErrDeadlineExceeded)
+	logger.Error("cannot fetch", "error", context.DeadlineExceeded)
+	logger.Warn("cannot decode")
+	b := newTestBundle(Harness{}, log)
+	if got := b.warnings(t); len(got) != 1 || !strings.Contains(got[0], "cannot decode") {
+		t.Errorf("on the wall clock, the warnings are %q", got)
+	}
+	bubble.Test(t, func(t *testing.T) {
+		if got := b.warnings(t); len(got) != 3 {
+			t.Errorf("in simulated time, the warnings are %q", got)
+		}
 	})
 }

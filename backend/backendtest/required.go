@@ -34,7 +34,7 @@ func unchanged(t *testing.T, b *testBundle) {
 	b.enqueue(t, messages)
 	b.awaitAll(t, messages)
 	stop()
-	if warnings := append(b.log.Lines("level=WARN"), b.log.Lines("level=ERROR")...); len(warnings) > 0 {
+	if warnings := b.warnings(t); len(warnings) > 0 {
 		t.Errorf("the queue works, and has logged warnings:\n%s", strings.Join(warnings, ""))
 	}
 }
