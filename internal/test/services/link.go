@@ -49,6 +49,9 @@ const (
 type network struct {
 	links   sync.Map // with *link as its keys
 	running sync.WaitGroup
+
+	mu    sync.Mutex
+	ended bool
 }
 
 var networks sync.Map // by the name of the test
@@ -59,13 +62,21 @@ func networkOf(t testing.TB) *network {
 	if !existed {
 		t.Cleanup(func() {
 			networks.Delete(t.Name())
-			for l := range n.links.Range {
-				l.(*link).pipe.Close()
-			}
-			n.running.Wait()
+			n.end()
 		})
 	}
 	return n
+}
+
+// end closes the links and refuses new ones, because a client can still connect in the background.
+func (n *network) end() {
+	n.mu.Lock()
+	n.ended = true
+	n.mu.Unlock()
+	for l := range n.links.Range {
+		l.(*link).pipe.Close()
+	}
+	n.running.Wait()
 }
 
 type link struct {
@@ -91,6 +102,12 @@ func (n *network) dial(ctx context.Context, address string, p protocol) (net.Con
 	server, err := net.Dial("tcp", address) // without the context, because its deadline would become a real one
 	if err != nil {
 		return nil, err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.ended {
+		server.Close()
+		return nil, net.ErrClosed
 	}
 	client, pipe := bubble.Pipe(server.RemoteAddr())
 	l := &link{

@@ -2,8 +2,12 @@ package services
 
 import (
 	"context"
+	"errors"
+	"net"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
@@ -88,5 +92,24 @@ func TestNotificationsArriveBeforeTheClockMoves(t *testing.T) {
 		if waited := time.Since(bubble.Start); ofPostgres != nil || ofRedis != nil || waited >= time.Millisecond {
 			t.Errorf("after %s: PostgreSQL: %v, Redis: %v", waited, ofPostgres, ofRedis)
 		}
+	})
+}
+
+// lib/pq connects in the background when the test's context ends, to cancel the statement of an open transaction.
+func TestALinkIsRefusedAfterTheEndOfItsTest(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		url := Redis(t)
+		var options *redis.Options
+		t.Cleanup(func() {
+			conn, err := options.Dialer(context.Background(), "tcp", options.Addr)
+			if !errors.Is(err, net.ErrClosed) {
+				t.Errorf("got %v, want a refusal", err)
+			}
+			if err == nil {
+				conn.Close()
+			}
+		})
+		options = RedisOptions(t, url)
 	})
 }
