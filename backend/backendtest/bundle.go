@@ -122,10 +122,11 @@ func (b *testBundle) enqueue(t *testing.T, messages []waybill.Message) {
 	t.Cleanup(sending.Wait)
 }
 
-var timedOut = regexp.MustCompile(`i/o timeout|deadline exceeded`)
+// timedOut matches the words that Go and Waybill's own queues use for a timeout.
+var timedOut = regexp.MustCompile(`i/o timeout|deadline exceeded|no answer|did not answer`)
 
-// warnings returns the warnings and errors in the log. On the wall clock it leaves out timeouts, because a busy machine
-// can cause them while the queue works.
+// warnings returns the warnings and errors in the log. On the wall clock it leaves out those that match timedOut,
+// because a busy machine can cause them while the queue works.
 func (b *testBundle) warnings(t *testing.T) []string {
 	lines := append(b.log.Lines("level=WARN"), b.log.Lines("level=ERROR")...)
 	if bubble.Inside(t) {

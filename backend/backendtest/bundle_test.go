@@ -62,13 +62,15 @@ func TestTimeoutsOnlyCountAsWarningsInSimulatedTime(t *testing.T) {
 	logger, log := logtest.New()
 	logger.Warn("cannot subscribe", "error", os.ErrDeadlineExceeded)
 	logger.Error("cannot fetch", "error", context.DeadlineExceeded)
+	logger.Warn("the first queue does not work", "error", "no answer within 1s")
+	logger.Warn("stopped, because the database did not answer")
 	logger.Warn("cannot decode")
 	b := newTestBundle(Harness{}, log)
 	if got := b.warnings(t); len(got) != 1 || !strings.Contains(got[0], "cannot decode") {
 		t.Errorf("on the wall clock, the warnings are %q", got)
 	}
 	bubble.Test(t, func(t *testing.T) {
-		if got := b.warnings(t); len(got) != 3 {
+		if got := b.warnings(t); len(got) != 5 {
 			t.Errorf("in simulated time, the warnings are %q", got)
 		}
 	})

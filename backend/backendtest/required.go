@@ -15,7 +15,7 @@ import (
 
 // Every queue must pass the cases in this file.
 
-// unchanged also requires that the queue logs no warning.
+// unchanged also requires that the queue logs no warning, except about timeouts on the wall clock.
 func unchanged(t *testing.T, b *testBundle) {
 	relays := []string{
 		"relay:1:ab", "a", "{braces}", "a:b:c:", ":", `quote " and backslash \`, "per%20cent %s %d", "<b>&amp;</b>",
