@@ -50,8 +50,8 @@ type network struct {
 	links   sync.Map // with *link as its keys
 	running sync.WaitGroup
 
-	mu    sync.Mutex
-	ended bool
+	mu    sync.Mutex // keeps dial from adding to running while end waits for it
+	ended bool       // the test is over
 }
 
 var networks sync.Map // by the name of the test
