@@ -2,6 +2,7 @@
 package docs
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"database/sql"
