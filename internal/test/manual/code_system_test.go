@@ -80,8 +80,8 @@ func typeErrors(packages types.Importer, files *token.FileSet, program []*ast.Fi
 	return all
 }
 
-// compiled returns the compiled packages with their dependencies. GORM is a
-// dependency of module internal/test/sqlmodule only.
+// compiled returns the compiled packages with their dependencies. GORM and NATS are
+// dependencies of module internal/test/sqlmodule only.
 func compiled(t *testing.T, imports []*ast.ImportSpec) func(path string) (io.ReadCloser, error) {
 	t.Helper()
 	paths := map[string][]string{}
@@ -91,7 +91,7 @@ func compiled(t *testing.T, imports []*ast.ImportSpec) func(path string) (io.Rea
 			t.Fatal(err)
 		}
 		module := repository
-		if strings.HasPrefix(path, "gorm.io/") {
+		if strings.HasPrefix(path, "gorm.io/") || strings.HasPrefix(path, "github.com/nats-io/") {
 			module = "../sqlmodule"
 		}
 		paths[module] = append(paths[module], path)
