@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/waybill-go/waybill/internal/base/many"
 )
 
 type (
@@ -43,10 +46,16 @@ func suppressed(ctx context.Context) (reason string, err error) {
 	return cut(reason, maxNameLength), nil
 }
 
-// trace fills in which event caused this one, and the correlation id that both share.
+// trace fills in which event caused this one, and the correlation id that both share. A call with several events
+// can't tell which of them is the cause, so it only passes on a correlation id that all of them have.
 func trace(ctx context.Context, event *Event) {
 	id, _ := ctx.Value(correlationKey{}).(string)
-	if d := DeliveryFrom(ctx); d != nil && d.Event != nil && d.Event.ID != 0 {
+	if several := many.Several[Delivery](ctx); several != nil {
+		first := several[0].Event.CorrelationID
+		if !slices.ContainsFunc(several, func(d *Delivery) bool { return d.Event.CorrelationID != first }) {
+			id = cmp.Or(id, first)
+		}
+	} else if d := DeliveryFrom(ctx); d != nil && d.Event != nil && d.Event.ID != 0 {
 		event.CausationID = d.Event.ID
 		id = cmp.Or(id, d.Event.CorrelationID, strconv.FormatInt(d.Event.ID, 10))
 	}

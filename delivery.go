@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/base/many"
 )
 
 // Delivery is the work of handling one event in one receiver. An [OnEach] receiver gets one for each target. Inside a
@@ -71,20 +73,27 @@ type run struct {
 
 type runKey struct{}
 
-// Context returns the context for a run of the delivery. DeliveryFrom and LoggerFrom
-// read it. Workers call it; tests of receivers can.
+// Context returns a context in which d is the running delivery. If logger is nil, it keeps the logger of parent's run.
+//
+// Use it in an [OnMany] receiver to act for one of the call's events. Events that you fire with the result have that
+// event as their cause, [LoggerFrom] names it, and package batch uses its batch. You can also use it to test a receiver.
 func (d *Delivery) Context(parent context.Context, logger *slog.Logger) context.Context {
-	return context.WithValue(parent, runKey{}, run{d, logger})
+	outer, _ := parent.Value(runKey{}).(run)
+	return context.WithValue(many.Narrow(parent), runKey{}, run{d, cmp.Or(logger, outer.logger)})
 }
 
 // DeliveryFrom returns the delivery that is running, or nil outside a receiver.
+//
+// In an [OnMany] receiver, use [DeliveriesFrom] instead. This function only returns the call's first delivery, whose
+// idempotency key doesn't cover the other events.
 func DeliveryFrom(ctx context.Context) *Delivery {
 	r, _ := ctx.Value(runKey{}).(run)
 	return r.delivery
 }
 
 // LoggerFrom returns the logger to use inside a receiver. Its lines identify the delivery, the event, the receiver and
-// the attempt, and include the correlation and trace ids. Outside a receiver, it returns [slog.Default].
+// the attempt, and include the correlation and trace ids. In an [OnMany] call with several events, they identify the
+// call instead. Outside a receiver, it returns [slog.Default].
 func LoggerFrom(ctx context.Context) *slog.Logger {
 	r, ok := ctx.Value(runKey{}).(run)
 	if !ok {
@@ -92,11 +101,17 @@ func LoggerFrom(ctx context.Context) *slog.Logger {
 	}
 	d := r.delivery
 	attributes := []any{"delivery_id", d.ID, "receiver", d.Receiver, "attempt", d.Attempt}
+	several := many.Several[Delivery](ctx)
+	if several != nil {
+		attributes = []any{"first_delivery_id", d.ID, "receiver", d.Receiver, "events", len(several)}
+	}
 	if d.Target != "" {
 		attributes = append(attributes, "target", d.Target)
 	}
 	if d.Event != nil {
-		attributes = append(attributes, "event", d.Event.Name, "event_id", d.Event.ID, "correlation_id", d.Event.CorrelationID)
+		if several == nil {
+			attributes = append(attributes, "event", d.Event.Name, "event_id", d.Event.ID, "correlation_id", d.Event.CorrelationID)
+		}
 		if id := d.Event.traceID(); id != "" {
 			attributes = append(attributes, "trace_id", id)
 		}

@@ -151,6 +151,59 @@ func ExampleDeclare_upgrade() {
 	// Output: {ID:7 Email:unknown} <nil>
 }
 
+// The receiver commits its transaction before it returns Except. If it rolled back because of that error, orders 1 and
+// 3 would count as successes without being stored.
+func ExampleExcept() {
+	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
+	defer stop()
+
+	var db *sql.DB
+	reg := waybill.NewRegistry()
+	waybill.Declare[OrderPlaced](reg, "order.placed")
+	waybill.OnMany(reg, "contacts.save", func(ctx context.Context, orders []OrderPlaced) error {
+		defer stop() // only because the example ends here
+		tx, err := db.BeginTx(ctx, nil)
+		if err != nil {
+			return err
+		}
+		defer tx.Rollback()
+		failed := map[int]error{}
+		for i, order := range orders {
+			if order.Email == "" {
+				failed[i] = waybill.Permanent(errors.New("the order doesn't have an email address"))
+			} else if _, err := tx.ExecContext(ctx, `INSERT INTO contact VALUES (?)`, order.Email); err != nil {
+				return err
+			}
+		}
+		if err := tx.Commit(); err != nil {
+			return err
+		}
+		return waybill.Except(failed)
+	})
+	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer store.Close()
+	db = store.DB()
+	if _, err := db.ExecContext(ctx, `CREATE TABLE contact (email TEXT)`); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := store.FireAll(ctx, OrderPlaced{1, "ada@example.com"}, OrderPlaced{2, ""}, OrderPlaced{3, "bob@example.com"}); err != nil {
+		log.Fatal(err)
+	}
+	if err := bridge.Run(ctx, store, local.New(), quiet); err != nil {
+		log.Fatal(err)
+	}
+
+	var contacts int
+	if err := db.QueryRow(`SELECT count(*) FROM contact`).Scan(&contacts); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("contacts:", contacts)
+	// Output: contacts: 2
+}
+
 // The orders of one customer run one at a time, in the order of their commits. So order 2 waits while
 // order 1 is retried. The orders of other customers would not wait.
 func ExampleFlow_ordered() {

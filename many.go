@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 
 	"github.com/waybill-go/waybill/internal/base/many"
@@ -28,10 +27,13 @@ const (
 // event fails on its own. An event can therefore be in more calls than MaxAttempts. If you know which events have
 // failed, return [Except] instead.
 //
+// The context stands for the whole call. To fire an event, log or use package batch on behalf of one of its events, get
+// that event's delivery from [DeliveriesFrom], and pass the result of [Delivery.Context] instead.
+//
 // The rarer cases, which docs/many.md omits:
 //
-//   - Middleware, the trace span, [DeliveryFrom] and the cause of events that you fire all refer to the call's first
-//     delivery. If a middleware doesn't call the receiver, its result only applies to that delivery.
+//   - Middleware and hooks get the call's first delivery, and the span belongs to the trace of that event. If a
+//     middleware doesn't call the receiver, its result only applies to that delivery.
 //   - If you wrap the store to change payloads, do so in Events as well as in Take.
 //   - If two calls with the same first event crash the worker, that event runs alone, and the others run in calls of a
 //     tenth of the size.
@@ -52,38 +54,6 @@ func DeliveriesFrom(ctx context.Context) []*Delivery {
 	}
 	if d := DeliveryFrom(ctx); d != nil {
 		return []*Delivery{d}
-	}
-	return nil
-}
-
-// Except returns an error that tells Waybill that all events of an [OnMany] call have succeeded, except for those at
-// the given indexes. Each error applies to its own event, and can be [Permanent], [Unavailable] and so on. Nil errors
-// are ignored, and if there are no others, Except returns nil. If you mark the result itself or join it with another
-// error, the whole call fails.
-//
-// With [Flow.Ordered], only the events before the first failure succeed. The failed event then begins the next call,
-// and its error counts if it fails there too. An event that would fire [Options.OnFailure] can also get one more call.
-func Except(failed map[int]error) error {
-	failed = maps.Clone(failed)
-	maps.DeleteFunc(failed, func(_ int, err error) bool { return err == nil })
-	if len(failed) == 0 {
-		return nil
-	}
-	return &exceptError{many.Failures{ByIndex: failed}}
-}
-
-// exceptError has indexes of the events that the receiver saw, which may be fewer than the call's deliveries.
-type exceptError struct{ many.Failures }
-
-// exceptionsIn returns the argument of Except, or nil if err also says something about the whole call.
-func exceptionsIn(err error) map[int]error {
-	if IsPermanent(err) || IsCancel(err) || IsUnavailable(err) {
-		return nil
-	}
-	for ; err != nil; err = errors.Unwrap(err) { // unlike errors.As, this stops at joined errors
-		if except, ok := err.(*exceptError); ok {
-			return except.ByIndex
-		}
 	}
 	return nil
 }
@@ -116,15 +86,11 @@ func (m manyReceiver[T]) call(ctx context.Context, first *Delivery) error {
 		}
 	}
 	if len(events) > 0 {
-		err := m.run(many.With(ctx, passed), events)
-		exceptions := exceptionsIn(err)
-		if err != nil && exceptions == nil {
+		exceptions, err := m.runAndBlame(many.With(ctx, passed), events)
+		if err != nil {
 			return err
 		}
 		for i, err := range exceptions {
-			if i < 0 || i >= len(events) {
-				return fmt.Errorf("the index %d given to Except is not between 0 and %d: %v", i, len(events)-1, err)
-			}
 			failed[places[i]] = err
 		}
 	}

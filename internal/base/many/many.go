@@ -4,25 +4,89 @@ package many
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 )
 
-type deliveriesKey struct{}
+type callKey struct{}
+
+// call is what the context of a call carries.
+type call struct {
+	deliveries any  // a []*D
+	narrowed   bool // the program has chosen one of the deliveries
+	doubt      atomic.Pointer[error]
+}
+
+func callOf(ctx context.Context) *call {
+	c, _ := ctx.Value(callKey{}).(*call)
+	return c
+}
 
 // With returns a context with all deliveries of a call. D is waybill.Delivery, whose package imports this one.
 func With[D any](ctx context.Context, deliveries []*D) context.Context {
-	return context.WithValue(ctx, deliveriesKey{}, deliveries)
+	return context.WithValue(ctx, callKey{}, &call{deliveries: deliveries})
 }
 
 // From returns a copy of the list that With was given, or nil.
 func From[D any](ctx context.Context) []*D {
-	deliveries, _ := ctx.Value(deliveriesKey{}).([]*D)
-	return slices.Clone(deliveries)
+	c := callOf(ctx)
+	if c == nil {
+		return nil
+	}
+	return slices.Clone(c.deliveries.([]*D))
 }
 
-// Failures is the error of a call in which only some deliveries have failed.
+// Narrow returns a context that stands for a single delivery, although From still returns all of them.
+func Narrow(ctx context.Context) context.Context {
+	c := callOf(ctx)
+	if c == nil {
+		return ctx
+	}
+	return context.WithValue(ctx, callKey{}, &call{deliveries: c.deliveries, narrowed: true})
+}
+
+// Several returns the deliveries that ctx stands for, or nil unless there is more than one. Code that asks for the
+// current delivery has to check this first, because the first delivery of a call says nothing about the others. It must
+// not change the list.
+func Several[D any](ctx context.Context) []*D {
+	if c := callOf(ctx); c != nil && !c.narrowed && len(c.deliveries.([]*D)) > 1 {
+		return c.deliveries.([]*D)
+	}
+	return nil
+}
+
+// unclearError is the error of Unclear.
+type unclearError struct{ text string }
+
+func (e *unclearError) Error() string { return e.text }
+
+// Unclear returns an error that no single event can be blamed for, and that can't occur once an event is alone. The
+// events run again in smaller calls, without a wait and without using up an attempt. The error doesn't wrap its
+// arguments, because a mark such as waybill.Permanent might then apply to the wrong event.
+func Unclear(format string, args ...any) error { return &unclearError{fmt.Sprintf(format, args...)} }
+
+// IsUnclear reports whether err is or wraps an error of Unclear.
+func IsUnclear(err error) bool {
+	_, is := errors.AsType[*unclearError](err)
+	return is
+}
+
+// Doubt makes the call of ctx fail with err, whatever its receiver returns. It is for a function that has no right
+// answer for all of Several's deliveries, but can't return an error.
+func Doubt(ctx context.Context, err error) { callOf(ctx).doubt.Store(&err) }
+
+// DoubtOf returns what Doubt was given for the call of ctx, or nil.
+func DoubtOf(ctx context.Context) error {
+	if err := callOf(ctx).doubt.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Failures is the error of a call that says which of its deliveries have failed.
 type Failures struct {
 	ByIndex map[int]error // never empty
 }

@@ -34,11 +34,12 @@ func (e *Executor) judge(r result) verdict {
 	switch {
 	case said != nil && (succeeded || len(said.failures) > 0):
 		e.judgeEach(&v, said)
+		e.logUnrecorded(v, said)
 	case !g.started.Load(), r.release, r.failure == nil:
 		v.write = e.writeOf(r)
 	case g.wasInterrupted():
 		v.retryLeader(0, r.failure.Text)
-	case r.failure.Deferred && !r.failure.Permanent && !r.failure.Cancelled:
+	case r.failure.Deferred && !r.failure.Permanent && !r.failure.Cancelled && !r.failure.unclear:
 		e.deferAll(&v)
 	default:
 		v.split()
@@ -84,9 +85,19 @@ func (e *Executor) judgeEach(v *verdict, said *report) {
 	}
 }
 
-// mayBeShared reports whether an event has only run out of time, which another event of its call may have used up.
+// logUnrecorded logs the first failure that no row records, because middleware doesn't see it either.
+func (e *Executor) logUnrecorded(v verdict, said *report) {
+	for i, d := range v.leader.group.Followers {
+		if _, recorded := v.Outcomes[d.ID]; !recorded && said.failures[i+1] != nil {
+			e.logOf(d).Warn("event failed in a call with others, and runs again without using up an attempt", "error", said.failures[i+1].Text)
+			return
+		}
+	}
+}
+
+// mayBeShared reports whether another event of the call may have caused a failure, for example by using up the time.
 func (f *failure) mayBeShared() bool {
-	return f != nil && f.timedOut && !f.Permanent && !f.Cancelled && !f.Deferred && !f.Asked
+	return f != nil && (f.unclear || (f.timedOut && !f.Permanent && !f.Cancelled && !f.Deferred && !f.Asked))
 }
 
 // ofFollower returns the result of a follower in the call of r.
@@ -119,7 +130,7 @@ func (v *verdict) split() {
 	r := v.leader
 	wait := r.receiver.Backoff.Wait(1, rand.Float64())
 	switch f := r.failure; {
-	case f.Permanent, f.Cancelled:
+	case f.Permanent, f.Cancelled, f.unclear:
 		wait = 0
 	case f.Asked:
 		wait = f.Wait

@@ -149,6 +149,14 @@ func (e *Executor) logOf(d *waybill.Delivery) *slog.Logger {
 	return waybill.LoggerFrom(d.Context(context.Background(), e.log))
 }
 
+func (e *Executor) withMiddleware(receiver Handler) Handler {
+	run := protect(receiver)
+	for _, middleware := range slices.Backward(e.config.Middleware) {
+		run = middleware(run)
+	}
+	return run
+}
+
 // call calls the receiver inside the middlewares and the guard, and sets r.failure.
 func (e *Executor) call(ctx context.Context, r *result, receiver Handler) {
 	d := r.delivery
@@ -158,15 +166,11 @@ func (e *Executor) call(ctx context.Context, r *result, receiver Handler) {
 	e.running.Add(1)
 	defer e.running.Add(-1)
 	ctx = d.Context(ctx, e.log)
-	if r.group != nil {
-		ctx, receiver = r.group.bind(ctx, d, receiver)
-	}
 	run := protect(func(ctx context.Context, d *waybill.Delivery) error {
-		run := protect(receiver)
-		for _, middleware := range slices.Backward(e.config.Middleware) {
-			run = middleware(run)
+		if r.group != nil {
+			return r.group.call(ctx, d, r.receiver.Flow.Ordered, e.withMiddleware, receiver)
 		}
-		return run(ctx, d)
+		return e.withMiddleware(receiver)(ctx, d)
 	})
 	before := *d // the receiver may change d at any time, even after it was abandoned
 	ended := guard("receiver", func() { r.failure = failureOf(ctx, run(ctx, d)) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/many"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
 	"github.com/waybill-go/waybill/store"
@@ -76,6 +77,7 @@ type failure struct {
 	errorType    string // for the span
 	disconnected bool   // it looks like the error of a broken connection
 	timedOut     bool   // a deadline has passed: the run's, or one that the receiver has set
+	unclear      bool   // see many.Unclear
 	excused      bool   // the database is at fault
 }
 
@@ -96,6 +98,7 @@ func failureOf(ctx context.Context, err error) *failure {
 		err:          err,
 		errorType:    errorType,
 		disconnected: disconnected(err),
+		unclear:      many.IsUnclear(err),
 	}
 	// The text also reveals a deadline that the receiver has wrapped with %v.
 	f.timedOut = errors.Is(err, waybill.ErrTimeout) || errors.Is(err, waybill.ErrLeaseLost) ||

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,13 +26,15 @@ type group struct {
 
 	// A middleware can call the receiver on another goroutine, and the worker can stop waiting for it.
 	started atomic.Bool
-	report  atomic.Pointer[report] // nil until the receiver has returned
+	report  atomic.Pointer[report] // nil unless the middlewares have returned, and agree with it
 }
 
 // report is what the receiver has said about each delivery. The leader has the index 0.
 type report struct {
-	failures map[int]*failure // only after waybill.Except
-	answers  []string
+	err        error
+	hasSuccess bool
+	failures   map[int]*failure // only after waybill.Except
+	answers    []string
 }
 
 // gather returns nil if the delivery runs on its own.
@@ -62,29 +65,47 @@ func (g *group) followers() []*waybill.Delivery {
 	return g.Followers
 }
 
-// bind returns the context for the middlewares, and the handler that they wrap. That handler adds the deliveries again,
-// because followers must never succeed unseen, even if a middleware has replaced the context.
-func (g *group) bind(ctx context.Context, leader *waybill.Delivery, receiver Handler) (context.Context, Handler) {
+// call runs the receiver inside the middlewares, and returns the error of the call.
+//
+// A middleware may commit or roll back the receiver's work, depending on the error that it sees. So it sees nil exactly
+// if some events are going to succeed, and those only count once it has returned nil itself.
+func (g *group) call(ctx context.Context, leader *waybill.Delivery, ordered bool, wrap func(Handler) Handler, receiver Handler) error {
 	g.ctx = ctx
 	ledBy := func(d *waybill.Delivery) []*waybill.Delivery {
 		return slices.Concat([]*waybill.Delivery{d}, g.deliveries)
 	}
-	return many.With(ctx, ledBy(leader)), func(ctx context.Context, leader *waybill.Delivery) error {
+	var latest atomic.Pointer[report]
+	// It adds the deliveries again, because followers must never succeed unseen, even if a middleware has replaced ctx.
+	err := wrap(func(ctx context.Context, leader *waybill.Delivery) error {
 		g.started.Store(true)
 		all := ledBy(leader)
-		err := receiver(many.With(ctx, all), leader)
-		said := &report{failures: map[int]*failure{}}
-		if failed, ok := err.(*many.Failures); ok {
+		said := &report{err: protect(receiver)(many.With(ctx, all), leader), failures: map[int]*failure{}}
+		said.hasSuccess = said.err == nil
+		if failed, ok := said.err.(*many.Failures); ok {
 			for i, err := range failed.ByIndex {
 				said.failures[i] = failureOf(ctx, err)
 			}
+			said.hasSuccess = len(failed.ByIndex) < len(all) && (!ordered || failed.First() > 0)
 		}
 		for _, d := range all {
 			said.answers = append(said.answers, d.Answer)
 		}
-		g.report.Store(said)
+		latest.Store(said)
+		if said.hasSuccess {
+			return nil
+		}
+		return said.err
+	})(many.With(ctx, ledBy(leader)), leader)
+
+	said := latest.Load()
+	switch {
+	case said == nil, err != nil && said.hasSuccess:
 		return err
+	case err == nil && !said.hasSuccess && len(said.failures) == 0:
+		return many.Unclear("a middleware has swallowed an error that may only concern some events: %v", said.err)
 	}
+	g.report.Store(said)
+	return cmp.Or(err, said.err)
 }
 
 // wasInterrupted reports whether an operator has cancelled one of the deliveries, which is no fault of the others.

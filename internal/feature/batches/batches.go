@@ -155,27 +155,6 @@ func newCall(ctx context.Context, st store.Store, tx waybill.Tx) (context.Contex
 	return ctx, call{t, st.Info().Registry}, err
 }
 
-// currentBatches returns the batches that the running delivery counts for, whether they are open or not.
-func (c call) currentBatches(ctx context.Context) (ids []int64, err error) {
-	running := waybill.DeliveryFrom(ctx)
-	if running == nil || running.Event == nil {
-		return nil, errors.New("no delivery is running: pass the context of a member's receiver")
-	}
-	all, err := c.memberships(ctx, []int64{running.Event.ID})
-	for _, m := range all {
-		if m.counts(running.Receiver) {
-			ids = append(ids, m.batch)
-		}
-	}
-	switch {
-	case err != nil || len(ids) > 0:
-		return ids, explainDenial(err)
-	case len(all) > 0:
-		return nil, waybill.Permanent(fmt.Errorf("%w: add %s to the Receivers of batch %d", ErrNoBatch, running.Receiver, all[0].batch))
-	}
-	return nil, waybill.Permanent(ErrNoBatch)
-}
-
 // share returns those of the batches that accept members, and keeps them from ending until the commit.
 func (c call) share(ctx context.Context, tx sqldb.Writer, ids []int64) (found []Batch, err error) {
 	err = tx.Write(ctx, sqldb.Collect(&found, scanBatch, c.sql.share(named.Args{"batches": ids})))
@@ -263,12 +242,13 @@ func (c call) addTo(ctx context.Context, ids, members []int64) error {
 // hasCompleted reports whether an error of explainEnd is about batches that have ended without being cancelled.
 func hasCompleted(err error) bool { return errors.Is(err, ErrEnded) && !errors.Is(err, ErrCancelled) }
 
-// addAfterEnd adds members to those of some ended batches that the running delivery belongs to.
+// addAfterEnd adds members to those of some ended batches that a running delivery belongs to.
 func (c call) addAfterEnd(ctx context.Context, ids, members []int64) error {
-	own, err := c.currentBatches(ctx)
-	if err != nil && !errors.Is(err, ErrNoBatch) {
+	running, all, err := c.runningMembers(ctx)
+	if err != nil {
 		return err
 	}
+	own := batchesOf(all, running[0].Receiver)
 	ended, err := c.latest(ctx, slices.DeleteFunc(own, func(id int64) bool { return !slices.Contains(ids, id) }))
 	if len(ended) == 0 {
 		return cmp.Or(err, waybill.Permanent(ErrEnded))

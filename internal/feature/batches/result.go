@@ -2,8 +2,10 @@ package batches
 
 import (
 	"context"
+	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/many"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -15,6 +17,10 @@ import (
 func CurrentResult(ctx context.Context) (Result, bool) {
 	running, st := waybill.DeliveryFrom(ctx), store.From(ctx)
 	if running == nil || running.Event == nil {
+		return Result{}, false
+	}
+	if slices.ContainsFunc(many.Several[waybill.Delivery](ctx), hasResult) {
+		many.Doubt(ctx, many.Unclear("batch.ResultFrom can't tell which of the call's events you mean: %s", passOneContext))
 		return Result{}, false
 	}
 	atEnd, found := resultIn(running.Event.Headers)
@@ -30,6 +36,11 @@ func CurrentResult(ctx context.Context) (Result, bool) {
 		return atEnd, true
 	}
 	return Result{atEnd.ID, atEnd.Name, now.Succeeded, now.Failed, now.Cancelled}, true
+}
+
+func hasResult(d *waybill.Delivery) bool {
+	_, found := resultIn(d.Event.Headers)
+	return found
 }
 
 // isFirstRun also checks the due time, because an operator's retry starts with attempt 1 again.

@@ -133,6 +133,24 @@ func onEachStore(t *testing.T, test func(*testing.T, *stores.Database)) {
 	}
 }
 
+func TestTheSpanOfACallHasTheFailuresThatMiddlewareDoesNotSee(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, true)
+		waybill.Declare[int](b.reg, "reading")
+		waybill.OnMany(b.reg, "save", func(context.Context, []int) error {
+			return waybill.Except(map[int]error{1: errors.New("out of range")})
+		})
+		st := waybilltest.SQLite(t, b.reg)
+		if _, err := st.FireAll(b.request, 1, 2); err != nil {
+			t.Fatal(err)
+		}
+		waybilltest.Deliver(t, st)
+		if status := b.one("run save").Status; status.Code != codes.Error || !strings.Contains(status.Description, "out of range") {
+			t.Errorf("the span's status is %+v", status)
+		}
+	})
+}
+
 func TestTraceFromRequestToReceiver(t *testing.T) {
 	onEachStore(t, func(t *testing.T, db *stores.Database) {
 		b := setup(t, true)
