@@ -197,11 +197,11 @@ func (e *Executor) ackPace() func(sent time.Time) (time.Duration, bool) {
 // awaitTick lets a success wait for others if no other delivery waits for it. At 100 deliveries a second,
 // ackWait alone would give nearly each ack its own commit. The price is that a killed worker's last
 // successes run again, so only a few may wait. Local then does 10 % more for each second of CPU.
-func (e *Executor) awaitTick(r result) (waited time.Duration) {
-	d := r.delivery
+func (e *Executor) awaitTick(one result) (waited time.Duration) {
+	d := one.delivery
 	awaited := !e.config.OwnQueues || e.driver.AckStartsOthers(d.Receiver) // other callers wait for the outcome
-	atRisk := d.LostRuns > 0 || d.Lease-r.took < 10*successTick
-	if r.failure != nil || r.expired || awaited || atRisk || len(e.unacked) > fewSuccesses {
+	atRisk := d.LostRuns > 0 || d.Lease-one.took < 10*successTick
+	if one.kind != succeeded || awaited || atRisk || len(e.unacked) > fewSuccesses {
 		return 0
 	}
 	began := time.Now()
@@ -209,9 +209,9 @@ func (e *Executor) awaitTick(r result) (waited time.Duration) {
 	return time.Since(began)
 }
 
-// recordRun remembers an instant run alongside others. After a lone one, no further take is on its way.
+// notePace remembers an instant run alongside others. After a lone one, no further take is on its way.
 // Waiting for those takes gains 20 % with the Asynq Outbox and 100 slots.
-func (e *Executor) recordRun(took time.Duration) {
+func (e *Executor) notePace(took time.Duration) {
 	if took < batchWait && e.slots.held() > 1 {
 		e.instantRun.Store(new(time.Now()))
 	}

@@ -1,15 +1,17 @@
 // Package executor takes, runs and acknowledges one message at a time in each of its slots. Package worker and the Asynq
 // Outbox pass it their messages, and operators see each executor as a worker.
 //
-// To follow a message through the source, start with take.go, which exchanges it for its delivery. run.go then runs the
-// receiver, and ack.go records the outcome. run_cancel.go stops the runs that an operator has cancelled, and
-// run_overrun.go deals with receivers that keep running after their context is cancelled. run_many.go and ack_many.go
-// add the other deliveries of a waybill.OnMany call.
+// To follow a message through the source, start with execute.go. It has five steps, and the files of each begin with
+// its name:
 //
-// slots.go shares the slots between receivers, using the rule in slots_share.go. slots_admit.go releases deliveries that
-// don't get a slot, and slots_apart.go and slots_alone.go isolate those that may be crashing the process. batch.go
-// combines the database writes of all slots, and stop.go shuts the executor down. Most of its tests are in package
-// worker.
+//   - take waits for a slot and exchanges the message for its delivery, in isolation if that may crash the process.
+//   - admit asks the list of checks whether the delivery may start.
+//   - run calls the receiver. Like a check that objects, it ends in one of the outcomes in outcome.go.
+//   - judge turns the outcome into a write for each delivery of the run, without any I/O.
+//   - record sends those writes in the background.
+//
+// slots.go shares the slots between receivers, using the rule in slots_share.go. batch.go combines the database writes
+// of all slots, and stop.go shuts the executor down. Most of its tests are in package worker.
 package executor
 
 import (
@@ -17,6 +19,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,39 +46,29 @@ type Executor struct {
 	log      *slog.Logger
 
 	slots       *slots
-	unacked     chan struct{} // one element for each outcome that is not recorded yet
-	unfired     chan struct{} // replaces unacked for failures with an event, so that these leave room for successes
-	extending   chan struct{} // is full while the lease of a finished run is extended
-	connections *connections  // nil if the store doesn't limit runs in transactions
-	running     atomic.Int64  // receivers that have not returned
 	isolation   isolation
-	alone       alone
+	connections *connections      // nil if the store doesn't limit runs in transactions
 	quarantine  *quarantine.Guard // nil without the option
 	cancels     *cancels
-	instantRun  atomic.Pointer[time.Time] // the end of the last run that was shorter than batchWait
-	taking      sync.Map                  // a channel for each delivery id, which is closed after its take
-	held        sync.Map                  // claims of runs without a recorded outcome
-	unable      sync.Map                  // receivers with deliveries that this worker cannot run
-	deferred    sync.Map                  // keys whose queued rows are released
-	tally       heartbeat.Tally
-	reports     heartbeat.Reports
+	outages     *outage.Watcher
+	judge       judge
 	peers       peers
 
-	takes, takesAlone *takeBatcher
-	records           *batcher[*record.Write, struct{}]
-	events            record.Sender
-	outages           *outage.Watcher
-	failures          *slog.Logger // logs a warning once in a while
-	pauses            *batcher[store.PauseRequest, struct{}]
+	extending  chan struct{}             // is full while the lease of a finished run is extended
+	instantRun atomic.Pointer[time.Time] // the end of the last run that was shorter than batchWait
+	taking     sync.Map                  // a channel for each delivery id, which is closed after its take
+	warned     sync.Map                  // when logUnable last warned about each receiver
+	deferred   sync.Map                  // keys whose queued rows are released
+	tally      heartbeat.Tally
+	reports    heartbeat.Reports
+	failures   *slog.Logger // logs a warning once in a while
 
-	lifetime
-}
+	takes, takesIsolated *takeBatcher
+	records              *batcher[*record.Write, struct{}]
+	pauses               *batcher[store.PauseRequest, struct{}]
+	events               record.Sender
 
-// Job is a message for Execute.
-type Job struct {
-	Message waybill.Message
-	Lane    string  // whose queue has brought it; only with Policy.OwnQueues
-	Run     Handler // replaces the receiver's function, unless it is nil
+	*lifetime
 }
 
 // New doesn't connect.
@@ -90,16 +83,13 @@ func New(config Config) *Executor {
 		registry: config.Store.Info().Registry,
 		id:       id,
 		log:      config.Logger.With("worker", id),
-		lifetime: lifetime{started: make(chan struct{}), ended: make(chan struct{}), leaving: make(chan struct{})},
+		lifetime: newLifetime(config.Slots),
 	}
 	e.slots = &slots{shares: newShares(e.config, e.registry)}
-	// Slots do not wait for commits. In an outage this limit holds them back.
-	e.unacked = make(chan struct{}, max(4*config.Slots, 200))
-	e.unfired = make(chan struct{}, cap(e.unacked))
 	e.extending = make(chan struct{}, 1)
 	e.isolation.waiting = map[int64]time.Time{}
 	e.takes = newBatcher(e.takeBatch, e.databaseWorks)
-	e.takesAlone = newBatcher(e.takeBatchAlone, e.databaseWorks)
+	e.takesIsolated = newBatcher(e.takeBatchIsolated, e.databaseWorks)
 	e.takes.complete = e.allGathered
 	e.takes.pace = e.takePace
 	e.failures = quiet.Logger(e.log) // every slot repeats its requests during an outage
@@ -108,6 +98,7 @@ func New(config Config) *Executor {
 	e.records.pace = e.ackPace()
 	e.cancels = newCancels(e.driver, e.log)
 	e.outages = outage.NewWatcher(e.store, e.log)
+	e.judge = judge{policy: config.Policy, outageWait: e.outages.Wait, random: rand.Float64}
 	e.pauses = newBatcher(e.pauseBatch, e.databaseWorks)
 	return e
 }
@@ -151,82 +142,32 @@ func (e *Executor) Run(ctx context.Context, consume func(context.Context) error)
 		done <- err
 	}()
 	<-ctx.Done()
-	if err := e.drain(done); err != nil {
+	if err := e.drain(done, e.config.Drain, e.log); err != nil {
 		return fmt.Errorf("worker: %w", err)
 	}
 	e.log.Info("worker stopped")
 	return nil
 }
 
-// Execute takes and runs a job, and returns when its slot is free. The channel is closed once the outcome is recorded,
-// and is nil if nothing has run.
-func (e *Executor) Execute(ctx context.Context, job Job) (recorded <-chan struct{}, err error) {
-	message, from := job.Message, e.slots.lane(job.Lane)
-	if err := e.awaitRun(ctx); err != nil {
-		return nil, fmt.Errorf("delivery %d: %w", message.DeliveryID, err)
+// startHeartbeat also starts the quarantine, which keeps its state in the heartbeat.
+func (e *Executor) startHeartbeat(ctx context.Context) (stop func()) {
+	if !e.config.Quarantine {
+		return heartbeat.Start(e.store, e.log, e.describe, &e.tally)
 	}
-	slot := e.acquire(ctx, from, oneSlot, slotWait)
-	for slot == nil {
-		err := e.release(message, 0) // another worker can have it
-		if err == nil || ctx.Err() != nil || e.stopping.Err() != nil {
-			return nil, err
-		}
-		// The message waits for the database, because its row would wait for its lease.
-		slot = e.acquire(ctx, from, oneSlot, slotWait)
-	}
-	defer e.deliveries.Done()
-
-	began := time.Now()
-	taken, recorded, err := e.takeAndRun(ctx, e.takes, job, slot)
-	if e.needsIsolation(taken) {
-		taken, err = e.isolate(ctx, job, taken)
-	}
-	if err == nil && taken.Refusal != "" {
-		e.refused(taken, time.Since(began))
-	}
-	return recorded, err
-}
-
-// takeAndRun runs the delivery of a message, unless the row refuses it. Then it frees the slot.
-func (e *Executor) takeAndRun(
-	ctx context.Context, takes *takeBatcher, job Job, slot *ticket,
-) (taken waybill.Taken, recorded <-chan struct{}, err error) {
-	defer e.slots.leave(slot)
-	taken, err = e.take(takes, job.Message)
-	if err == nil && taken.Refusal == "" && e.admit(slot, taken.Delivery) {
-		expires := e.expiryOf(e.registry.Receiver(taken.Delivery.Receiver), taken.Delivery)
-		leave, hasConnection := e.awaitConnection(taken.Delivery)
-		if !hasConnection {
-			e.releaseTaken(slot, taken.Delivery, 0)
-			return taken, nil, nil
-		}
-		endTrial, delay := e.passQuarantine(taken.Delivery)
-		if delay > 0 {
-			leave()
-			e.releaseTaken(slot, taken.Delivery, delay)
-			return taken, nil, nil
-		}
-		if takes == e.takesAlone {
-			e.logIsolatedRun(slot, taken.Delivery)
-		}
-		r := e.run(ctx, taken, result{expires: expires, leaveConnection: leave}, job.Run)
-		endTrial(r.err == nil && !r.release)
+	var leave func()
+	e.quarantine, leave = quarantine.Join(e.store, e.id, e.log)
+	row, stopHeartbeat := heartbeat.StartRow(e.store, e.log, e.describe, &e.tally)
+	stopGuard := e.quarantine.Start(ctx, row, e.config.Lanes)
+	return func() {
+		stopGuard()
+		stopHeartbeat()
 		leave()
-		e.recordRun(r.took)
-		recorded = e.ack(r)
-		if takes == e.takesAlone {
-			e.awaitOutcome(recorded)
-		}
 	}
-	return taken, recorded, err
 }
 
 // describe returns the worker's row in the process table.
 func (e *Executor) describe() store.Process {
-	running := int(e.running.Load())
-	if e.left.Load() { // otherwise the row would stay, like that of a killed worker
-		running = 0
-	}
+	running := e.runningWithRows()
 	reports := cmp.Or(e.reports.State(), &store.QueueState{})
 	if e.quarantine != nil {
 		reports.Trials = e.quarantine.Report()

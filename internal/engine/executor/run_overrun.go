@@ -21,7 +21,7 @@ import (
 // It cannot wait forever, because the delivery and its ordered key would never move again. In the end it abandons the
 // run, and records an outcome in the receiver's place. If the receiver then succeeds before a relay has claimed the row
 // again, that success still counts. An abandoned run keeps its slot, which limits how many goroutines can pile up. A
-// worker that stops abandons its runs too: see leave.
+// worker that stops abandons its runs too: see leaveRuns.
 
 const (
 	// lateAfter is when a receiver that ignores the end of its context is logged.
@@ -36,14 +36,14 @@ var errAbandoned = errors.New("the receiver did not return")
 
 // extend keeps the lease of a run until stop is called. A run whose timeout fits into its lease needs that only if it
 // continues after ctx has ended. An earlier extension would make a REPEATABLE READ transaction of the run fail.
-func (e *Executor) extend(ctx context.Context, taken waybill.Taken, receiver *waybill.Receiver) (stop func()) {
-	d := taken.Delivery
+func (e *Executor) extend(ctx context.Context, r *run) (stop func()) {
+	d, receiver := r.delivery, r.receiver
 	keeping, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	kept := make(chan struct{})
 	keep := func() {
 		defer close(kept)
 		log := quiet.Logger(e.logOf(d)) // an outage can fail an extension every second
-		taken.Lease.Keep(keeping, e.store, func(err error) {
+		r.lease.Keep(keeping, e.store, func(err error) {
 			if e.config.Hooks.Extended != nil {
 				e.hook("Extended", func() { e.config.Hooks.Extended(d, err) })
 			}
@@ -55,7 +55,7 @@ func (e *Executor) extend(ctx context.Context, taken waybill.Taken, receiver *wa
 	// Most runs end long before their first extension, and need no goroutine.
 	var prevent func() bool
 	if receiver.Timeout > d.Lease {
-		prevent = time.AfterFunc(min(time.Second, time.Until(taken.Lease.Deadline())-d.Lease/3*2), keep).Stop
+		prevent = time.AfterFunc(min(time.Second, time.Until(r.lease.Deadline())-d.Lease/3*2), keep).Stop
 	} else {
 		// Most receivers return when ctx ends. The wait is a small part of the time that the lease has left in the
 		// database, or half of it for a transaction.
@@ -80,7 +80,7 @@ func (e *Executor) extend(ctx context.Context, taken waybill.Taken, receiver *wa
 }
 
 // awaitReceiver returns the result of a guard. d is the delivery as it was before the run.
-func (e *Executor) awaitReceiver(ctx context.Context, r *result, d waybill.Delivery, ended <-chan error) error {
+func (e *Executor) awaitReceiver(ctx context.Context, r *run, d waybill.Delivery, ended <-chan error) error {
 	began := time.Now()
 	select {
 	case err := <-ended:
@@ -102,12 +102,12 @@ func (e *Executor) awaitReceiver(ctx context.Context, r *result, d waybill.Deliv
 			if runs := e.hangingRuns(d) + 1; runs >= mostHanging {
 				err = waybill.Permanent(fmt.Errorf("%w, and %d of its runs are hanging", err, runs))
 			}
-			e.abandon(r, d, result{took: time.Since(began), failure: failureOf(ctx, err)})
+			e.abandon(r, d, outcome{kind: failed, failure: failureOf(ctx, err), took: time.Since(began)})
 		case <-e.leaving:
 			if e.driver.HasOneWriter() {
 				r.endTransaction()
 			}
-			e.abandon(r, d, result{took: time.Since(began), release: true, delay: exitWait})
+			e.abandon(r, d, outcome{kind: stopped, delay: exitWait, took: time.Since(began)})
 		}
 	}
 	defer e.reports.Hanging(d.Receiver, d.ID)() // no row shows the run any more
@@ -120,7 +120,7 @@ func (e *Executor) awaitReceiver(ctx context.Context, r *result, d waybill.Deliv
 	}
 }
 
-func (r *result) endTransaction() {
+func (r *run) endTransaction() {
 	if r.rollBack != nil && !r.rolledBack {
 		r.rollBack()
 		r.rolledBack = true
@@ -144,36 +144,36 @@ func (e *Executor) hangingRuns(d waybill.Delivery) (runs int) {
 }
 
 // abandon records an outcome for a run whose receiver has not returned.
-func (e *Executor) abandon(r *result, d waybill.Delivery, outcome result) {
+func (e *Executor) abandon(r *run, d waybill.Delivery, o outcome) {
 	r.stopExtending()
-	outcome.receiver, outcome.delivery, outcome.lease = r.receiver, &d, r.lease
-	outcome.expires, outcome.group = r.expires, r.group
-	r.abandoned = e.ack(outcome)
+	r.abandoned = e.record(r, e.judge.results(r, &d, o, time.Now()))
 }
 
-// recordLate records the success of an abandoned run, and reports whether its row has accepted that.
-func (e *Executor) recordLate(r *result) bool {
-	if r.failure == nil && r.receiver.RunTx == nil {
+// recordLate records the success of an abandoned run. The run has failed unless its row accepts that.
+func (e *Executor) recordLate(ctx context.Context, r *run, o outcome) outcome {
+	if o.kind == succeeded && r.receiver.RunTx == nil {
 		<-r.abandoned
 		tries := 0
 		record.Repeat(e.writes, func() bool {
 			err := port.Of(e.store).RelayTransaction(e.writes, func(ctx context.Context, _ any, in store.Store) error {
 				return ackLate(ctx, in, r)
 			})
-			r.committed = err == nil
-			tries++
+			if tries++; err == nil {
+				o.kind = committed
+			}
 			return err == nil || errors.Is(err, waybill.ErrLeaseLost) || tries == record.Tries
 		})
 	}
-	if r.committed {
-		e.logOf(r.delivery).Info("the receiver has succeeded after all, so the delivery doesn't run again")
-		e.acked(*r, success(r.delivery))
+	if o.kind != committed {
+		return outcome{kind: failed, failure: failureOf(ctx, errAbandoned), took: o.took}
 	}
-	return r.committed
+	e.logOf(r.delivery).Info("the receiver has succeeded after all, so the delivery doesn't run again")
+	e.acked(r, result{outcome: o, delivery: r.delivery}, success(r.delivery))
+	return o
 }
 
 // ackLate records the success of an abandoned run in a transaction.
-func ackLate(ctx context.Context, in store.Store, r *result) error {
+func ackLate(ctx context.Context, in store.Store, r *run) error {
 	if err := port.Of(in).Retake(ctx, r.delivery); err != nil {
 		return err
 	}

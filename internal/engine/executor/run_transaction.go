@@ -16,69 +16,79 @@ import (
 )
 
 // callInTransaction runs the receiver in the transaction that records its success.
-func (e *Executor) callInTransaction(ctx context.Context, r *result) {
-	if r.skipIfLate(ctx) {
-		return
+func (e *Executor) callInTransaction(ctx context.Context, r *run) outcome {
+	o := r.checkTime(context.Cause(ctx))
+	if o.kind != admitted {
+		return o
 	}
-	ran := false
 	firstDeadline := r.lease.Deadline()
+	var answer store.AckResult
 	err := e.store.Transaction(ctx, r.receiver.TxType, func(ctx context.Context, tx any, in store.Store) error {
-		ran = true
-		switch tx := tx.(type) {
-		case *sql.Tx:
-			leave := r.leaveConnection
-			r.rollBack = func() {
-				go func() {
-					_ = tx.Rollback() // it waits for a running statement
-					port.Of(in).FreeConnection()
-					leave()
-				}()
-			}
-		case port.Disconnecter:
-			r.rollBack = func() { _ = tx.Disconnect() } // a broken connection is closed already
-		}
-		e.call(store.WithStore(ctx, in), r, func(ctx context.Context, d *waybill.Delivery) error {
+		r.allowRollBack(tx, in)
+		o = e.call(store.WithStore(ctx, in), r, func(ctx context.Context, d *waybill.Delivery) error {
 			return r.receiver.RunTx(ctx, tx, d)
 		})
-		if r.abandoned != nil {
-			if r.failure != nil || r.rolledBack {
-				return errAbandoned
-			}
+		switch {
+		case o.reason != nil:
+			return o.reason
+		case r.abandoned != nil && (o.kind == failed || r.rolledBack):
+			return errAbandoned
+		case r.abandoned != nil:
 			return ackLate(context.WithoutCancel(ctx), in, r)
-		}
-		if r.err != nil {
-			return r.err
-		}
-		if r.failure != nil {
-			if r.failure.disconnected && lostConnection(ctx, in) {
-				r.failure.excuse()
+		case o.kind == failed:
+			if o.failure.disconnected && lostConnection(ctx, in) {
+				o = o.excuse(unableDelay)
 			}
-			return r.failure
+			return o.failure
 		}
 		// A receiver that returned nil has succeeded, even if ctx has ended since.
-		results, err := in.Ack(context.WithoutCancel(ctx), []store.Ack{success(r.delivery)})
-		switch {
-		case err != nil:
+		answers, err := in.Ack(context.WithoutCancel(ctx), []store.Ack{success(r.delivery)})
+		if err != nil {
 			return err
-		case results[0] == store.Busy:
+		}
+		switch answer = answers[0]; answer {
+		case store.Busy:
 			return record.ErrLocked
-		case results[0] == store.Lost:
-			r.lost = true
+		case store.Lost:
 			return waybill.ErrLeaseLost
 		}
-		r.uncertain = true // until the commit has answered
 		return nil
 	})
-	r.committed = err == nil
-	if r.committed || r.abandoned != nil || r.failure != nil || r.err != nil {
-		return
-	}
-	r.failure = failureOf(ctx, err)
+	ran := o.kind == succeeded
 	switch {
+	case err == nil:
+		return outcome{kind: committed}
+	case r.abandoned != nil, o.kind != admitted && !ran:
+		return o
+	}
+
+	// The transaction has failed before the receiver was called, or after it had returned nil.
+	o = outcomeOf(ctx, err)
+	o.failure.ofCommit = answer == store.Recorded || answer == store.Cancelled
+	switch {
+	case answer == store.Lost:
+		o.kind = lost
 	case ran && isSerializationFailure(err) && !r.lease.Deadline().Equal(firstDeadline): // every such run would fail
-		r.failure.Text = "a run must end within its first lease above READ COMMITTED: declare a longer Lease: " + err.Error()
+		o.failure.Text = "a run must end within its first lease above READ COMMITTED: declare a longer Lease: " + err.Error()
 	case !ran || !e.receiverCaused(err):
-		r.failure.excuse()
+		o = o.excuse(unableDelay)
+	}
+	return o
+}
+
+// allowRollBack sets r.rollBack, if another goroutine can end this kind of transaction.
+func (r *run) allowRollBack(tx any, in store.Store) {
+	switch tx := tx.(type) {
+	case *sql.Tx:
+		r.rollBack = func() {
+			go func() {
+				_ = tx.Rollback() // it waits for a running statement
+				port.Of(in).FreeConnection()
+				r.leaveConnection()
+			}()
+		}
+	case port.Disconnecter:
+		r.rollBack = func() { _ = tx.Disconnect() } // a broken connection is closed already
 	}
 }
 

@@ -27,6 +27,7 @@ type ticket struct {
 	granted chan struct{} // signals the slot
 	holds   bool
 
+	isolated      bool // it has the turn to run apart or alone
 	delayedOthers bool // messages waited while it had all slots
 
 	// These are set when its run begins.
@@ -202,39 +203,24 @@ func (s *slots) takesAtMost(n int) bool {
 	return n >= 0
 }
 
-// acquire waits for the slot of a take, and returns nil if it gets none. Otherwise Run waits until
-// the caller calls e.deliveries.Done.
-func (e *Executor) acquire(ctx context.Context, l *lane, needs need, wait time.Duration) *ticket {
-	if ctx.Err() != nil || !e.enter() {
-		return nil
-	}
-	t := e.slots.ask(l, needs)
-	if !e.await(ctx, t, wait) {
-		e.slots.leave(t)
-		e.deliveries.Done()
-		return nil
-	}
-	return t
-}
-
-// await reports whether a ticket gets its slot in time, and before ctx ends or the worker stops.
-func (e *Executor) await(ctx context.Context, t *ticket, wait time.Duration) bool {
+// await reports whether a ticket gets its slot in time, and before either context ends.
+func (s *slots) await(ctx, stopping context.Context, t *ticket, wait time.Duration) bool {
 	end := time.Now().Add(wait)
 	for len(t.granted) == 0 && time.Now().Before(end) {
 		select {
 		case <-t.granted:
-			return e.stopping.Err() == nil
-		case <-e.stopping.Done():
+			return stopping.Err() == nil
+		case <-stopping.Done():
 			return false
 		case <-ctx.Done():
 			return false
 		case <-time.After(min(slowAfter, time.Until(end))): // a party may have become slow
-			e.slots.mu.Lock()
-			e.slots.assign()
-			e.slots.mu.Unlock()
+			s.mu.Lock()
+			s.assign()
+			s.mu.Unlock()
 		}
 	}
-	return len(t.granted) > 0 && e.stopping.Err() == nil
+	return len(t.granted) > 0 && stopping.Err() == nil
 }
 
 func without(tickets []*ticket, t *ticket) []*ticket {

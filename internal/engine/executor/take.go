@@ -2,32 +2,84 @@ package executor
 
 import (
 	"context"
-	"errors"
-	"log/slog"
+	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
-	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/store"
 )
 
-const (
-	// unableDelay is the time before a relay claims a row again that this worker cannot
-	// run. Another worker may be able to, as during a rolling restart.
-	unableDelay = 5 * time.Second
-	// canaryDelay replaces it while another worker is known to have the receiver.
-	canaryDelay = 500 * time.Millisecond
-	// warnAgain is how long equal warnings about a receiver are only debug lines.
-	warnAgain = 10 * time.Minute
-)
-
 type takeBatcher = batcher[waybill.Message, waybill.Taken]
 
-// take exchanges a message for a delivery. While the database does not answer, it keeps
-// trying and the slot stays busy, so that the rest of the queue waits in the queue.
-func (e *Executor) take(takes *takeBatcher, message waybill.Message) (taken waybill.Taken, err error) {
+// take gets a slot and the delivery of a job. It returns nil if there is nothing to run.
+func (e *Executor) take(ctx context.Context, job Job) (*run, error) {
+	slot, err := e.awaitSlot(ctx, job)
+	if slot == nil {
+		return nil, err
+	}
+	began := time.Now()
+	taken, err := e.exchange(e.takes, job.Message)
+	if e.needsIsolation(taken) {
+		defer e.exit() // for the first slot
+		e.slots.leave(slot)
+		if slot = e.isolate(ctx, job, taken.Row); slot == nil {
+			return nil, nil
+		}
+		taken, err = e.exchange(e.takesIsolated, job.Message)
+	}
+	if err == nil && taken.Refusal == "" {
+		return e.newRun(taken, slot), nil
+	}
+	defer e.exit()
+	e.leaveSlot(slot)
+	if err == nil {
+		e.refused(taken, time.Since(began))
+	}
+	return nil, err
+}
+
+// awaitSlot releases the row of a message that doesn't get a slot in time, so that another worker can have it.
+func (e *Executor) awaitSlot(ctx context.Context, job Job) (*ticket, error) {
+	if err := e.awaitRun(ctx); err != nil {
+		return nil, fmt.Errorf("delivery %d: %w", job.Message.DeliveryID, err)
+	}
+	for {
+		if slot := e.acquire(ctx, job, oneSlot, slotWait); slot != nil {
+			return slot, nil
+		}
+		// If the release fails, the message waits for the database, because its row would wait for its lease.
+		if err := e.releaseNow(job.Message); err == nil || ctx.Err() != nil || e.stopping.Err() != nil {
+			return nil, err
+		}
+	}
+}
+
+// acquire returns nil if it doesn't get a slot. Otherwise Run waits until the caller calls exit.
+func (e *Executor) acquire(ctx context.Context, job Job, needs need, wait time.Duration) *ticket {
+	if ctx.Err() != nil || !e.enter() {
+		return nil
+	}
+	slot := e.slots.ask(e.slots.lane(job.Lane), needs)
+	if !e.slots.await(ctx, e.stopping, slot, wait) {
+		e.slots.leave(slot)
+		e.exit()
+		return nil
+	}
+	return slot
+}
+
+func (e *Executor) leaveSlot(slot *ticket) {
+	e.slots.leave(slot)
+	if slot.isolated {
+		e.isolation.end(slot.delayedOthers)
+	}
+}
+
+// exchange exchanges a message for a delivery. While the database does not answer, it keeps trying and the slot stays
+// busy, so that the rest of the queue waits in the queue.
+func (e *Executor) exchange(takes *takeBatcher, message waybill.Message) (taken waybill.Taken, err error) {
 	var failed record.FailedTakes
 	giveUp := false
 	record.Repeat(e.stopping, func() bool {
@@ -46,7 +98,7 @@ func (e *Executor) take(takes *takeBatcher, message waybill.Message) (taken wayb
 	log := e.log.With("delivery_id", message.DeliveryID)
 	log.Error("the database refuses a delivery, so it is tried again later",
 		"again_in", record.RefusedDelay.String(), "error", store.CleanText(err.Error()))
-	e.releaseBecause(log, message, record.RefusedDelay, err)
+	e.releaseLater(log, message, decline(unable, err, record.RefusedDelay))
 	return waybill.Taken{Message: message, Refusal: waybill.RefusedUnexplained}, nil
 }
 
@@ -71,7 +123,7 @@ func (e *Executor) takeBatch(messages []waybill.Message) ([]waybill.Taken, error
 	return e.takeAll(store.Beside(e.runs), messages)
 }
 
-func (e *Executor) takeBatchAlone(messages []waybill.Message) ([]waybill.Taken, error) {
+func (e *Executor) takeBatchIsolated(messages []waybill.Message) ([]waybill.Taken, error) {
 	return e.takeAll(e.runs, messages)
 }
 
@@ -81,72 +133,10 @@ func (e *Executor) takeAll(ctx context.Context, messages []waybill.Message) ([]w
 	// Before any slot sees an answer, because a copy must not release a row that runs.
 	for _, taken := range answers {
 		if taken.Delivery != nil {
-			e.held.Store(keyOf(taken.Delivery.Claim()), true)
+			e.hold(taken.Delivery.Claim())
 		}
 	}
 	return answers, err
-}
-
-// claimKey identifies a claim of this worker.
-type claimKey struct{ id, claimedAt int64 }
-
-func keyOf(claim waybill.Message) claimKey {
-	return claimKey{claim.DeliveryID, claim.ClaimedAt.UnixMicro()}
-}
-
-// refused handles a message that got no delivery. It releases the row if no other
-// process would do so before the lease ends.
-func (e *Executor) refused(taken waybill.Taken, took time.Duration) {
-	if e.config.Hooks.Refused != nil {
-		e.hook("Refused", func() { e.config.Hooks.Refused(taken, took) })
-	}
-	if e.hasExpired(taken) {
-		e.tally.Add(store.Tally{Receiver: taken.Row.Receiver, Expired: 1})
-	}
-	log := e.log.With("delivery_id", taken.Message.DeliveryID, "receiver", taken.Row.Receiver)
-	_, running := e.held.Load(keyOf(taken.Row.Message))
-	switch {
-	case taken.Refusal == waybill.RefusedHere && e.registry.Receiver(taken.Row.Receiver) == nil:
-		delay := e.undeclaredDelay(taken.Row.Receiver)
-		e.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, delay)
-		if e.reports.Undeclared(taken.Row.Receiver) {
-			heartbeat.Soon(e.store)
-		}
-		reason := errors.New("a worker of its lane does not declare the receiver")
-		e.releaseBecause(log, taken.Message, delay, reason)
-	case taken.Refusal == waybill.RefusedHere:
-		log.Debug("receiver is paused or row is locked, row released")
-		e.releaseLater(log, taken.Message, 0)
-	case taken.Row.Status == waybill.Running && taken.Row.ClaimedBy == e.id && !running:
-		log.Info("the answer to an earlier take was lost, row released")
-		e.releaseBecause(log, taken.Row.Message, 0, errors.New("the database's answer did not reach the worker"))
-	default:
-		log.Info("message refused", "reason", taken.Refusal,
-			"claimed_by", store.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
-		e.reportOtherStore(taken)
-	}
-}
-
-// hasExpired reports whether a message came after its queue lease. A row that was released also refuses its
-// message, but a longer lease would not help then.
-func (e *Executor) hasExpired(taken waybill.Taken) bool {
-	receiver := e.registry.Receiver(taken.Row.Receiver)
-	if taken.Refusal != waybill.RefusedReclaimed || receiver == nil {
-		return false
-	}
-	return taken.Row.EnqueuedAt.Sub(taken.Message.ClaimedAt) >= e.registry.Lanes()[receiver.Lane].QueueLease
-}
-
-// logUnable logs that this worker does not run a delivery now. It warns once in a while for
-// each receiver, because thousands of deliveries can follow, as during a rolling restart.
-func (e *Executor) logUnable(log *slog.Logger, message, receiver string, delay time.Duration) {
-	level := slog.LevelDebug
-	now := time.Now()
-	warned, known := e.unable.LoadOrStore(receiver, now)
-	if !known || (now.Sub(warned.(time.Time)) >= warnAgain && e.unable.CompareAndSwap(receiver, warned, now)) {
-		level = slog.LevelWarn
-	}
-	log.Log(context.Background(), level, message, "again_in", delay.String())
 }
 
 func (e *Executor) databaseWorks() bool { return record.Works(e.runs, e.store) }

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"context"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -36,48 +35,34 @@ func (e *Executor) poolIsStuck(d *waybill.Delivery) bool {
 	}
 }
 
-// excuseTimeout excuses a run that has timed out, if a wait for the pool has timed out since the run began.
-func (e *Executor) excuseTimeout(r *result, began time.Time) {
-	f := r.failure
-	if !f.timedOut || f.Deferred || r.delivery.MaxAttempts == 1 {
-		return
+// checkPool keeps a delivery from starting while the pool is stuck, if it may start only once. An OnTx receiver waits
+// for its connection anyway. It is deferred rather than released, because only a deferral records how long this lasts.
+func (e *Executor) checkPool(r *run) outcome {
+	if r.delivery.MaxAttempts > 1 || r.receiver.RunTx != nil || e.config.hasTasks(r.receiver.Lane) || !e.poolIsStuck(r.delivery) {
+		return outcome{}
 	}
+	wait, excusable := r.overloadWait()
+	if o := r.checkTime(nil); o.kind != admitted || !excusable {
+		return o
+	}
+	const text = "the connection pool was full, so the only attempt has not started"
+	return outcome{failure: &failure{Failure: record.Failure{Text: text}}}.excuse(wait)
+}
+
+// poolTimedOutSince reports whether a wait for the pool has timed out since a run began.
+func (e *Executor) poolTimedOutSince(began time.Time) bool {
 	if !e.driver.PoolFullSince().IsZero() {
 		// An Outbox doesn't wait for its handler after a timeout, so the pool may not have counted that wait yet.
 		time.Sleep(50 * time.Millisecond)
 	}
-	if e.driver.PoolActivity().TimedOutAt.After(began) {
-		f.Text = "the connection pool was full: " + f.Text
-		r.deferOverload(f)
-	}
+	return e.driver.PoolActivity().TimedOutAt.After(began)
 }
 
-// deferOnlyAttempt keeps a delivery from starting while the pool is stuck, if it may start only once. An OnTx receiver
-// waits for its connection anyway.
-func (e *Executor) deferOnlyAttempt(ctx context.Context, r *result) bool {
-	if r.delivery.MaxAttempts > 1 || r.receiver.RunTx != nil || e.config.hasTasks(r.receiver.Lane) || !e.poolIsStuck(r.delivery) {
-		return false
-	}
-	if r.skipIfLate(ctx) {
-		return true
-	}
-	f := &failure{Failure: record.Failure{Text: "the connection pool was full, so the only attempt has not started"}}
-	if r.deferOverload(f) {
-		r.failure = f
-	}
-	return r.failure != nil
-}
-
-// deferOverload excuses f, with a wait that grows. It returns false if the overload has lasted too long.
-func (r *result) deferOverload(f *failure) bool {
+// overloadWait returns a wait that grows with the overload, and false once that has lasted too long to be an excuse.
+func (r *run) overloadWait() (wait time.Duration, excusable bool) {
 	var lasted time.Duration
 	if d := r.delivery; !d.DeferredAt.IsZero() {
 		lasted = d.ClaimedAt.Sub(d.DeferredAt)
 	}
-	if lasted >= min(longestOverload, r.receiver.GiveUpAfter) {
-		return false
-	}
-	f.excuse()
-	f.Wait = max(f.Wait, lasted/4)
-	return true
+	return max(unableDelay, lasted/4), lasted < min(longestOverload, r.receiver.GiveUpAfter)
 }

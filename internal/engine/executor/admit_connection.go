@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -96,25 +97,28 @@ func (c *connections) leave(request *connectionRequest) {
 	})
 }
 
-// awaitConnection waits until the store has a connection for a run. It gives up after a hundredth of the lease,
+var errNoConnection = errors.New("all connections for OnTx receivers are in use")
+
+// checkConnection waits until the store has a connection for a run. It gives up after a hundredth of the lease,
 // because that is already running, and a longer wait would use up the receiver's time and so its attempts.
-func (e *Executor) awaitConnection(d *waybill.Delivery) (leave func(), ok bool) {
-	c, receiver := e.connections, e.registry.Receiver(d.Receiver)
-	if c == nil || receiver.RunTx == nil {
-		return func() {}, true
+func (e *Executor) checkConnection(r *run) outcome {
+	c, d := e.connections, r.delivery
+	if c == nil || r.receiver.RunTx == nil {
+		return outcome{}
 	}
-	request := &connectionRequest{receiver.Lane, make(chan struct{})}
+	request := &connectionRequest{r.receiver.Lane, make(chan struct{})}
 	c.change(func() { c.waiting = append(c.waiting, request) })
 	if !isClosed(request.granted) {
 		e.reports.ShortOfConnections(d.Receiver)
 	}
 	select {
 	case <-request.granted:
-		return sync.OnceFunc(func() { c.leave(request) }), true
+		r.leaveConnection = sync.OnceFunc(func() { c.leave(request) })
+		return outcome{}
 	case <-time.After(min(slotWait, d.Lease/100)):
-		e.logUnable(e.logOf(d), "all connections for OnTx receivers are in use, row released: raise MaxConns or --max-conns", d.Receiver, 0)
+		e.logUnable(e.logOf(d), errNoConnection.Error()+", row released: raise MaxConns or --max-conns", d.Receiver, 0)
 	case <-e.stopping.Done():
 	}
 	c.leave(request)
-	return nil, false
+	return decline(busy, errNoConnection, 0)
 }

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -19,38 +20,24 @@ import (
 // relayLag is how long relays may need to notice a pause or a deferral.
 const relayLag = time.Second
 
-// admit reports whether a delivery may run, and otherwise releases its row.
-func (e *Executor) admit(t *ticket, d *waybill.Delivery) bool {
-	if e.isDeferred(d) {
-		e.releaseTaken(t, d, 0)
-		return false
-	}
-	started, full := e.slots.start(t, d)
-	if started {
-		return true
-	}
-	switch {
+var (
+	errNoShare  = errors.New("its receiver or key already has its share of the slots")
+	errDeferred = errors.New("another delivery of its key has been deferred")
+)
+
+// checkShare turns the slot of the take into that of a run.
+func (e *Executor) checkShare(r *run) outcome {
+	var delay time.Duration
+	switch started, full := e.slots.start(r.slot, r.delivery); {
+	case started:
+		return outcome{}
 	case full == fullParty{}, e.stopping.Err() != nil:
-		e.releaseTaken(t, d, 0)
-	case full.isKey:
-		e.delayRow(t, d, full)
+	case full.isKey: // until the row is due, claims send one row less of the key
+		delay = min(full.length.Truncate(slowAfter), share.LongRun) // equal delays share a statement
 	default:
-		e.pauseIfOthersWait(d, full) // first, because a relay can claim the row at once
-		e.releaseTaken(t, d, 0)
+		e.pauseIfOthersWait(r.delivery, full) // before the release, because a relay can claim the row at once
 	}
-	return false
-}
-
-func (e *Executor) releaseTaken(t *ticket, d *waybill.Delivery, delay time.Duration) {
-	e.slots.leave(t)
-	e.held.Delete(keyOf(d.Claim()))
-	e.releaseLater(e.logOf(d), d.Claim(), delay)
-}
-
-// delayRow releases the row of a slow key. Until the row is due, claims send one row less of the key.
-func (e *Executor) delayRow(t *ticket, d *waybill.Delivery, full fullParty) {
-	delay := min(full.length.Truncate(slowAfter), share.LongRun) // equal delays share a statement
-	e.releaseTaken(t, d, delay)
+	return decline(busy, errNoShare, delay)
 }
 
 // pauseIfOthersWait pauses a slow receiver, because that removes its messages from the queue. The pause
@@ -89,19 +76,20 @@ type receiverKey struct{ receiver, key string }
 // applyDeferral stops the queued rows of a deferred key in this worker, before the run's slot is free. The
 // next claim stops them in all workers. Rows that relays send later may run, because an operator can end
 // a deferral.
-func (e *Executor) applyDeferral(r result) {
-	d := r.delivery
-	length := e.postponement(r)
+func (e *Executor) applyDeferral(r *run, one result) {
+	d, length := one.delivery, e.judge.postponement(r.receiver, one.outcome)
 	if length <= 0 || d.Target == "" || !e.config.OwnQueues {
 		return
 	}
-	key := receiverKey{d.Receiver, d.Target}
-	sentBefore := d.ClaimedAt.Add(r.took + relayLag)
+	key, sentBefore := receiverKey{d.Receiver, d.Target}, one.endedAt().Add(relayLag)
 	e.deferred.Store(key, sentBefore)
 	time.AfterFunc(length, func() { e.deferred.CompareAndDelete(key, sentBefore) })
 }
 
-func (e *Executor) isDeferred(d *waybill.Delivery) bool {
-	sentBefore, found := e.deferred.Load(receiverKey{d.Receiver, d.Target})
-	return found && d.EnqueuedAt.Before(sentBefore.(time.Time))
+func (e *Executor) checkDeferral(r *run) outcome {
+	d := r.delivery
+	if sentBefore, found := e.deferred.Load(receiverKey{d.Receiver, d.Target}); found && d.EnqueuedAt.Before(sentBefore.(time.Time)) {
+		return decline(busy, errDeferred, 0)
+	}
+	return outcome{}
 }

@@ -1,0 +1,140 @@
+package executor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	// longestPause limits for how long a deferral pauses its receiver or key, because the other deliveries may be for
+	// destinations without a limit.
+	longestPause = 15 * time.Minute
+	// maxAnswer limits what the history has of a destination's answer, in bytes.
+	maxAnswer = 300
+)
+
+// judge turns the outcome of a run into writes. It doesn't do any I/O, read a clock or wait.
+type judge struct {
+	policy     Policy
+	outageWait func(d *waybill.Delivery, took time.Duration) time.Duration // for a destination that is unavailable
+	random     func() float64                                              // in [0, 1)
+}
+
+// result is what becomes of one delivery of a run.
+type result struct {
+	outcome
+	delivery *waybill.Delivery
+	expires  time.Time     // by this process's clock; zero if the delivery never expires
+	limit    int           // the most events that its later calls may have; 0 doesn't change that
+	write    *record.Write // nil if the row stays as it is
+}
+
+// results returns a result for each delivery of a run. first is r.delivery, or a copy if its receiver is still running.
+func (j judge) results(r *run, first *waybill.Delivery, o outcome, now time.Time) []result {
+	results := []result{{outcome: o, delivery: first, expires: r.expires}}
+	if r.call != nil {
+		results = j.divide(r.receiver, r.call, results[0])
+	}
+	for i, one := range results {
+		results[i].write = j.write(r.receiver, results, i, now)
+		if i > 0 && one.kind == failed && results[i].write.FiresEvent() {
+			// Its failure event can take minutes, which the others can't wait for. So it fails again in a call of its own.
+			results[i].kind, results[i].write, results[i].limit = undecided, nil, 1
+		}
+	}
+	return results
+}
+
+// write returns what the row of results[i] records.
+func (j judge) write(receiver *waybill.Receiver, results []result, i int, now time.Time) *record.Write {
+	one := results[i]
+	d := one.delivery
+	switch one.kind {
+	case busy, unable, stopped:
+		return one.release(d.Claim())
+	case expired:
+		return &record.Write{Ack: record.Expiry(d.Claim(), receiver.ExpiresAfter)}
+	case succeeded:
+		return &record.Write{Ack: success(d), Receiver: receiver}
+	case failed, excused:
+		ack := j.failure(receiver, one)
+		ack.Wait, ack.Postpone = one.untilExpiry(ack.Wait, now), j.postponement(receiver, one.outcome)
+		return &record.Write{Ack: ack, Receiver: receiver}
+	case following:
+		ack := results[0].write.Ack
+		ack.Message, ack.Answer = d.Claim(), ""
+		return &record.Write{Ack: ack}
+	case undecided:
+		if i > 0 {
+			return nil // only the first delivery has been claimed, and the others wait behind it
+		}
+		text := one.failure.Text
+		if one.limit > 0 {
+			text += fmt.Sprintf(" (in a call with %d events, which will be split)", len(results))
+		}
+		wait := one.untilExpiry(one.delay, now)
+		ack := store.Ack{Message: d.Claim(), Status: waybill.Pending, Deferred: true, Wait: wait, Error: store.CleanText(text)}
+		if !receiver.Flow.Ordered {
+			ack.Postpone = min(wait, longestPause)
+		}
+		return &record.Write{Ack: ack, Receiver: receiver}
+	}
+	return nil // committed or lost
+}
+
+// failure returns another attempt with its wait, a deferral, or the end of the delivery.
+func (j judge) failure(receiver *waybill.Receiver, one result) store.Ack {
+	d, f, random := one.delivery, one.failure.Failure, j.random()
+	if f.DeferredAs == store.Unavailable {
+		f.Wait = j.outageWait(d, one.took)
+	}
+	ack := f.Outcome(receiver, d, one.endedAt(), random)
+	ack.Answer = shortAnswer(d)
+	// GiveUpAfter can have passed in a pause. Short deferrals must not use up all attempts within seconds then.
+	if ack.Counts && ack.Status == waybill.Pending {
+		ack.Wait = max(ack.Wait, receiver.Backoff.Wait(d.Attempt, random))
+	}
+	return ack
+}
+
+// postponement returns for how long an outcome defers its key.
+func (j judge) postponement(receiver *waybill.Receiver, o outcome) time.Duration {
+	if j.policy.hasTasks(receiver.Lane) {
+		return 0
+	}
+	return o.pause()
+}
+
+// release returns the write that hands a row back.
+func (o outcome) release(claim waybill.Message) *record.Write {
+	var reason error
+	if o.kind == unable { // being busy is normal, so the status must not report it
+		reason = o.reason
+	}
+	write := record.Release(claim, o.delay, reason)
+	write.Ran = o.kind == stopped
+	return write
+}
+
+// endedAt returns the end of the run by the database's clock.
+func (one result) endedAt() time.Time { return one.delivery.ClaimedAt.Add(one.took) }
+
+// untilExpiry shortens a wait, because a longer one would only delay the cancel, and hold up an ordered key.
+func (one result) untilExpiry(wait time.Duration, now time.Time) time.Duration {
+	if one.expires.IsZero() {
+		return wait
+	}
+	return min(wait, max(0, one.expires.Sub(now)))
+}
+
+func success(d *waybill.Delivery) store.Ack {
+	return store.Ack{Message: d.Claim(), Status: waybill.Succeeded, Answer: shortAnswer(d)}
+}
+
+func shortAnswer(d *waybill.Delivery) string {
+	return store.CleanText(d.Answer[:min(len(d.Answer), maxAnswer)])
+}

@@ -1,0 +1,193 @@
+package executor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/many"
+)
+
+var (
+	noon   = time.Date(2026, 3, 14, 12, 0, 0, 0, time.UTC)
+	errBad = errors.New("bad")
+)
+
+func returned(err error) outcome { return outcomeOf(context.Background(), err) }
+
+func endedBy(cause, err error) outcome {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	cancel(cause)
+	return outcomeOf(ctx, err)
+}
+
+func cancelledByTheStop() outcome {
+	o := endedBy(waybill.ErrStopping, context.Canceled)
+	o.kind = stopped
+	return o
+}
+
+// judged returns the results of a run with n deliveries, which are each on the first of two attempts. Their backoff is
+// 10 s, an outage makes them wait for a minute, and there is no jitter.
+func judged(n int, o outcome, except map[int]error, change func(*run)) string {
+	r := &run{receiver: &waybill.Receiver{Options: waybill.Options{
+		Lane: "default", Flow: &waybill.Flow{}, GiveUpAfter: time.Hour, ExpiresAfter: time.Hour,
+		Backoff: waybill.Backoff{Base: 10 * time.Second, Max: time.Hour},
+	}}}
+	var all []*waybill.Delivery
+	for i := range n {
+		all = append(all, &waybill.Delivery{ID: int64(i + 1), Attempt: 1, MaxAttempts: 2, DueAt: noon, ClaimedAt: noon})
+	}
+	if r.delivery = all[0]; n > 1 {
+		r.call = &call{}
+		r.call.Followers = all[1:]
+		r.call.started.Store(true)
+	}
+	if except != nil {
+		r.call.failures = map[int]*failure{}
+		for i, err := range except {
+			r.call.failures[i] = returned(err).failure
+		}
+	}
+	if change != nil {
+		change(r)
+	}
+	j := judge{
+		policy:     Policy{TaskLanes: []string{"tasks"}},
+		outageWait: func(*waybill.Delivery, time.Duration) time.Duration { return time.Minute },
+		random:     func() float64 { return 0 },
+	}
+	var rows []string
+	for i, one := range j.results(r, r.delivery, o, noon) {
+		if one.write != nil && one.write.DeliveryID != all[i].ID {
+			return fmt.Sprintf("delivery %d has the write of %d", all[i].ID, one.write.DeliveryID)
+		}
+		rows = append(rows, describe(one))
+	}
+	return strings.Join(rows, " | ")
+}
+
+func describe(one result) string {
+	words := []string{"-"}
+	add := func(applies bool, parts ...any) {
+		if applies {
+			words = append(words, fmt.Sprint(parts...))
+		}
+	}
+	if w := one.write; w != nil {
+		words = nil
+		add(w.IsRelease(), "release")
+		add(!w.IsRelease(), w.Status)
+		add(!w.IsRelease() && w.IsAttempt(), "attempt")
+		add(w.IsRelease() && w.Error != "", "reason")
+		add(w.Ran, "ran")
+		add(w.DeferredAs != "", w.DeferredAs)
+		add(w.Wait > 0, w.Wait)
+		add(w.Postpone > 0, "key:", w.Postpone)
+		add(w.FiresEvent(), "event")
+	}
+	add(one.limit > 0, "max:", one.limit)
+	return strings.Join(words, " ")
+}
+
+func lastAttempt(r *run)     { r.delivery.Attempt = 2 }
+func deferredTooLong(r *run) { r.delivery.DeferredAt = noon.Add(-time.Hour) }
+func expiresSoon(r *run)     { r.expires = noon.Add(3 * time.Second) }
+func inOrder(r *run)         { r.receiver.Flow.Ordered = true }
+
+func TestJudgeOneDelivery(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		outcome outcome
+		change  func(*run)
+		want    string
+	}{
+		"busy":      {decline(busy, errBad, time.Second), nil, "release 1s"},
+		"unable":    {decline(unable, errBad, time.Second), nil, "release reason 1s"},
+		"expired":   {decline(expired, errBad, 0), nil, "cancelled"},
+		"succeeded": {returned(nil), nil, "succeeded attempt"},
+		"committed": {outcome{kind: committed}, nil, "-"},
+		"lost":      {outcome{kind: lost, failure: returned(waybill.ErrLeaseLost).failure}, nil, "-"},
+		"stopped":   {cancelledByTheStop(), lastAttempt, "release ran"},
+
+		"an error":                 {returned(errBad), nil, "pending attempt 10s"},
+		"an error before expiry":   {returned(errBad), expiresSoon, "pending attempt 3s"},
+		"the last attempt":         {returned(errBad), lastAttempt, "failed attempt"},
+		"Permanent":                {returned(waybill.Permanent(errBad)), nil, "failed attempt"},
+		"Permanent with OnFailure": {returned(waybill.Permanent(errBad)), func(r *run) { r.receiver.OnFailure = "x" }, "failed attempt event"},
+		"Cancel":                   {returned(waybill.Cancel(waybill.Permanent(errBad))), nil, "cancelled attempt"},
+		"RetryAfter":               {returned(waybill.RetryAfter(time.Second)), nil, "pending attempt 1s"},
+
+		"Defer":                {returned(waybill.Defer(time.Hour)), lastAttempt, "pending 1h0m0s key:15m0s"},
+		"Defer in a task":      {returned(waybill.Defer(time.Hour)), func(r *run) { r.receiver.Lane = "tasks" }, "pending 1h0m0s"},
+		"Defer for too long":   {returned(waybill.Defer(time.Second)), deferredTooLong, "pending attempt 10s key:1s"},
+		"Snooze":               {returned(waybill.Snooze(time.Hour)), lastAttempt, "pending snoozed 1h0m0s"},
+		"Unavailable":          {returned(waybill.Unavailable(errBad)), lastAttempt, "pending unavailable 1m0s"},
+		"excused":              {returned(errBad).excuse(time.Second), lastAttempt, "pending 1s"},
+		"excused Defer":        {returned(waybill.Defer(time.Hour)).excuse(time.Second), nil, "pending 1s"},
+		"excused Permanent":    {returned(waybill.Permanent(errBad)).excuse(time.Second), nil, "failed attempt"},
+		"excused for too long": {returned(errBad).excuse(time.Second), deferredTooLong, "pending attempt 10s"},
+	} {
+		if got := judged(1, c.outcome, nil, c.change); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestJudgeACall(t *testing.T) {
+	t.Parallel()
+	const ok, halved = "succeeded attempt", " max:2 | - max:2 | - max:2"
+	type except = map[int]error
+	some, timeout := returned(errBad), context.DeadlineExceeded
+	for name, c := range map[string]struct {
+		outcome outcome
+		except  except
+		change  func(*run)
+		want    string
+	}{
+		"succeeded":           {returned(nil), except{}, nil, ok + " | " + ok + " | " + ok},
+		"expired":             {decline(expired, errBad, 0), nil, nil, "cancelled | - | -"},
+		"skipped":             {returned(nil), nil, nil, ok + " | - | -"},
+		"refused":             {returned(errBad), nil, func(r *run) { r.call.started.Store(false) }, "pending attempt 10s | - | -"},
+		"stopped":             {cancelledByTheStop(), nil, nil, "release ran | - | -"},
+		"interrupted":         {endedBy(waybill.ErrCancelled, context.Canceled), nil, nil, "pending | - | -"},
+		"an error":            {returned(errBad), nil, nil, "pending 10s key:10s" + halved},
+		"an error, ordered":   {returned(errBad), nil, inOrder, "pending 10s" + halved},
+		"before expiry":       {returned(errBad), nil, expiresSoon, "pending 3s key:3s" + halved},
+		"RetryAfter":          {returned(waybill.RetryAfter(time.Hour)), nil, nil, "pending 1h0m0s key:15m0s" + halved},
+		"Permanent":           {returned(waybill.Permanent(errBad)), nil, nil, "pending" + halved},
+		"unclear":             {returned(waybill.Unavailable(many.Unclear("bad"))), nil, nil, "pending" + halved},
+		"Snooze":              {returned(waybill.Snooze(time.Second)), nil, nil, "pending snoozed 1s | pending snoozed 1s | pending snoozed 1s"},
+		"Snooze, ordered":     {returned(waybill.Snooze(time.Second)), nil, inOrder, "pending snoozed 1s | - | -"},
+		"Snooze for too long": {returned(waybill.Snooze(time.Second)), nil, deferredTooLong, "pending 1s key:1s" + halved},
+
+		"Except":                    {some, except{1: errBad}, nil, ok + " | pending attempt 10s | " + ok},
+		"Except the first":          {some, except{0: errBad}, nil, "pending attempt 10s | " + ok + " | " + ok},
+		"Except, ordered":           {some, except{1: errBad}, inOrder, ok + " | - | -"},
+		"Except the first, ordered": {some, except{0: errBad}, inOrder, "pending attempt 10s | - | -"},
+		"Except a timeout":          {some, except{1: timeout}, nil, ok + " | - max:2 | " + ok},
+		"Except the first's timeout": {
+			some, except{0: timeout}, nil, "pending 10s key:10s max:2 | " + ok + " max:2 | " + ok + " max:2",
+		},
+		"Except an unclear error": {some, except{2: waybill.Permanent(many.Unclear("bad"))}, nil, ok + " | " + ok + " | - max:2"},
+		"Except, stopped":         {cancelledByTheStop(), except{0: errBad, 2: errBad}, nil, "release ran | " + ok + " | -"},
+		"Except, excused":         {some.excuse(time.Second), except{0: errBad, 2: errBad}, nil, "pending | " + ok + " | -"},
+		"Except, interrupted":     {endedBy(waybill.ErrCancelled, errBad), except{1: errBad}, nil, ok + " | - | " + ok},
+		"Except with OnFailure": {
+			some, except{0: waybill.Permanent(errBad), 1: waybill.Permanent(errBad)}, func(r *run) { r.receiver.OnFailure = "x" },
+			"failed attempt event | - max:1 | " + ok,
+		},
+		"each expires by its own due time": {
+			some, except{0: errBad, 1: errBad}, func(r *run) { expiresSoon(r); r.call.Followers[0].DueAt = noon.Add(time.Second) },
+			"pending attempt 3s | pending attempt 4s | " + ok,
+		},
+	} {
+		if got := judged(3, c.outcome, c.except, c.change); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package executor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/many"
+	"github.com/waybill-go/waybill/internal/feature/calls"
+)
+
+// call is a run of a waybill.OnMany receiver with several deliveries. Package calls explains the terms.
+type call struct {
+	calls.Call
+	copies  []*waybill.Delivery // of the followers, for the receiver, which may change them at any time
+	started atomic.Bool         // a middleware can call the receiver on another goroutine, or not at all
+	// failures is nil unless the receiver has said how each delivery has fared, and the middlewares have agreed. The
+	// first delivery has the index 0, and those that are missing have succeeded.
+	failures map[int]*failure
+}
+
+// report is what the receiver of a call has returned.
+type report struct {
+	err        error
+	failures   map[int]*failure // nil if err concerns the whole call
+	hasSuccess bool
+	answers    []string // of the followers
+}
+
+// gather returns nil if the delivery runs on its own.
+func (e *Executor) gather(r *run) *call {
+	if r.receiver.MaxEvents <= 1 || r.hasExpired() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(e.runs, r.delivery.Lease/2)
+	defer cancel()
+	gathered, err := calls.Gather(ctx, e.store, r.receiver, r.delivery)
+	if err != nil {
+		e.failures.Warn("events not gathered, so the call has only one", "receiver", r.receiver.Key, "error", err)
+	}
+	if len(gathered.Followers) == 0 {
+		return nil
+	}
+	c := &call{Call: gathered}
+	for _, d := range c.Followers {
+		c.copies = append(c.copies, new(*d))
+	}
+	return c
+}
+
+func (c *call) followers() []*waybill.Delivery {
+	if c == nil {
+		return nil
+	}
+	return c.Followers
+}
+
+// callWithMany runs the receiver inside the middlewares. It only returns a report that the middlewares agree with.
+//
+// A middleware may commit or roll back the receiver's work, depending on the error that it sees. So it sees nil exactly
+// if some events are going to succeed, and those only count once it has returned nil itself.
+func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (*report, error) {
+	var latest atomic.Pointer[report]
+	err := e.withMiddleware(func(ctx context.Context, first *waybill.Delivery) error {
+		said := r.call.ask(ctx, protect(receiver), first, r.receiver.Flow.Ordered)
+		if latest.Store(said); said.hasSuccess {
+			return nil
+		}
+		return said.err
+	})(many.With(ctx, r.call.ledBy(r.delivery)), r.delivery)
+
+	switch said := latest.Load(); {
+	case said == nil, err != nil && (said.hasSuccess || said.failures == nil):
+		return nil, err
+	case said.failures == nil:
+		return nil, many.Unclear("a middleware has swallowed an error that may only concern some events: %v", said.err)
+	default:
+		return said, cmp.Or(err, said.err)
+	}
+}
+
+func (c *call) ledBy(first *waybill.Delivery) []*waybill.Delivery {
+	return slices.Concat([]*waybill.Delivery{first}, c.copies)
+}
+
+// ask calls the receiver. It adds the deliveries to ctx again, because followers must never succeed unseen, even if a
+// middleware has replaced the context.
+func (c *call) ask(ctx context.Context, receiver Handler, first *waybill.Delivery, ordered bool) *report {
+	c.started.Store(true)
+	said := &report{err: receiver(many.With(ctx, c.ledBy(first)), first)}
+	if said.err == nil {
+		said.failures, said.hasSuccess = map[int]*failure{}, true
+	} else if each, ok := said.err.(*many.Failures); ok {
+		said.failures = map[int]*failure{}
+		for i, err := range each.ByIndex {
+			said.failures[i] = failureOf(ctx, err)
+		}
+		said.hasSuccess = len(each.ByIndex) <= len(c.copies) && (!ordered || each.First() > 0)
+	}
+	for _, d := range c.copies {
+		said.answers = append(said.answers, d.Answer)
+	}
+	return said
+}
+
+// accept keeps a report for the judge.
+func (c *call) accept(said *report) {
+	c.failures = said.failures
+	for i, d := range c.Followers {
+		d.Answer = said.answers[i]
+	}
+}
