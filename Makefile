@@ -142,8 +142,8 @@ sqlmodule: ## test only with other libraries: SQL, migration tools, NATS and Sta
 	@$(WITH_TOOLS); cd $(SQLMODULE); $(COMPILE) -tags system $(PKG); \
 	$(TOTALS) $(if $(filter-out 0,$(MAKELEVEL)),--allow-none) $@ $(SYSTEM) $(ARGS) $(PKG)
 
-kafka: ## test the Kafka example with both clients, ten kills and an outage of three minutes
-	@$(WITH_SERVICES); cd $(KAFKA); $(TOTALS) $@ $(SOAK) .
+kafka: ## test the Kafka example with the oldest and newest clients, kills, outages and lost acknowledgements
+	@$(WITH_TOOLS); cd $(KAFKA); $(TOTALS) $@ $(SOAK) -parallel 4 .
 
 lint: ## run gofmt, go vet and staticcheck
 	@GO='$(GO)' internal/test/lint.sh

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,10 +30,10 @@ type distant struct {
 	sent atomic.Int64
 }
 
-func (d *distant) Produce(ctx context.Context, records []record) error {
+func (d *distant) Produce(ctx context.Context, messages []Message, deliveries []*waybill.Delivery) (int, error) {
 	time.Sleep(10 * time.Millisecond)
-	defer d.sent.Add(int64(len(records)))
-	return d.producer.Produce(ctx, records)
+	defer d.sent.Add(int64(len(messages)))
+	return d.producer.Produce(ctx, messages, deliveries)
 }
 
 // BenchmarkBacklog publishes the same backlog with a poller and with the example, in turns.
@@ -42,7 +43,7 @@ func BenchmarkBacklog(b *testing.B) {
 			b.Run(fmt.Sprintf("%s/keys=%d", client, keys), func(b *testing.B) {
 				var polled, delivered time.Duration
 				for b.Loop() {
-					bundle, kafka := setup(b), &distant{}
+					bundle, kafka := setup(b, client), &distant{}
 					kafka.producer = must(connect(client, bundle.broker))
 					bundle.fill(keys)
 					polled += bundle.poll(kafka)
@@ -66,16 +67,17 @@ func (b *testBundle) fill(keys int) {
 
 // poll is a hand-written outbox that sends 100 rows in a call.
 func (b *testBundle) poll(kafka producer) time.Duration {
+	deliveries := slices.Repeat([]*waybill.Delivery{{Event: &waybill.Event{}}}, 100) // for the header
 	ctx, began := b.Context(), time.Now()
 	for range backlog / 100 {
 		var ids []int64
 		rows := must(b.pool.Query(ctx, `SELECT id, topic, key, value FROM outbox WHERE sent_at IS NULL ORDER BY id LIMIT 100`))
-		records := must(pgx.CollectRows(rows, func(row pgx.CollectableRow) (r record, err error) {
+		messages := must(pgx.CollectRows(rows, func(row pgx.CollectableRow) (r Message, err error) {
 			ids = append(ids, 0)
 			err = row.Scan(&ids[len(ids)-1], &r.Topic, &r.Key, &r.Value)
 			return r, err
 		}))
-		must(0, kafka.Produce(ctx, records))
+		must(kafka.Produce(ctx, messages, deliveries))
 		b.exec(`UPDATE outbox SET sent_at = now() WHERE id = ANY($1)`, ids)
 	}
 	return time.Since(began)
@@ -85,7 +87,7 @@ func (b *testBundle) poll(kafka producer) time.Duration {
 func (b *testBundle) deliver(kafka *distant) time.Duration {
 	must(0, moveUnsent(b.Context(), b.pool, b.store))
 	reg := waybill.NewRegistry()
-	declareOutbox(reg, publisher(kafka))
+	declareOutbox(reg, sharder(kafka), publisher(kafka))
 	ctx, stop := context.WithTimeout(b.Context(), time.Minute)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -93,7 +95,7 @@ func (b *testBundle) deliver(kafka *distant) time.Duration {
 	kafka.sent.Store(0)
 	store, began := must(postgres.Open(ctx, b.pool, reg)), time.Now()
 	running.Go(func() {
-		must(0, bridge.Run(ctx, store, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)}))
+		must(0, bridge.Run(ctx, store, local.New(), bridge.Options{Slots: slots, Logger: slog.New(slog.DiscardHandler)}))
 	})
 	for kafka.sent.Load() < backlog || b.count(`waybill.delivery`) > 0 {
 		time.Sleep(must(5*time.Millisecond, ctx.Err()))
@@ -103,9 +105,9 @@ func (b *testBundle) deliver(kafka *distant) time.Duration {
 
 // BenchmarkShardLocks has 16 connections that fire 1,000 keys. Each commit follows 5 ms later, as with a distant standby.
 func BenchmarkShardLocks(b *testing.B) {
-	for _, shards := range []uint32{1 << 31, 64, 16} {
+	for _, shards := range []uint32{1 << 31, shards, 16} {
 		b.Run(fmt.Sprint("shards=", min(shards, 1000)), func(b *testing.B) {
-			ctx, bundle, reg := b.Context(), setup(b), waybill.NewRegistry()
+			ctx, bundle, reg := b.Context(), setup(b, clients[0]), waybill.NewRegistry()
 			waybill.Declare[Message](reg, "kafka.message")
 			shard := waybill.KeyOf(func(m Message) string { return fmt.Sprint(crc32.ChecksumIEEE(m.Key) % shards) })
 			waybill.OnMany[Message](reg, "kafka.publish", nil, waybill.Options{Flow: &waybill.Flow{Key: shard, Ordered: true}})

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,28 +15,44 @@ import (
 
 type franzGo struct{ *kgo.Client }
 
-func newFranzGo(broker string) (producer, error) {
+// byKey hashes keys as franz-go does by default. If you use another hasher today, pass that instead of nil.
+var byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
+
+func (franzGo) Partition(key []byte, n int) int { return byKey.Partition(&kgo.Record{Key: key}, n) }
+
+func newFranzGo(brokers ...string) (producer, error) {
+	partition := func(r *kgo.Record, n int) int {
+		if r.Key == nil {
+			return int(r.Partition) % n
+		}
+		return byKey.Partition(r, n)
+	}
 	client, err := kgo.NewClient(
-		kgo.SeedBrokers(broker),
+		kgo.SeedBrokers(brokers...),
+		kgo.RecordPartitioner(kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int { return partition })),
+		kgo.DisableIdempotentWrite(),             // before v1.22.2, idempotent writes can lose records after a timeout
 		kgo.RecordDeliveryTimeout(2*time.Second), // by default, it never reports an outage
-		kgo.AllowIdempotentProduceCancellation(), // nor if the answer to a request was lost
+		kgo.UnknownTopicRetries(0),               // Waybill retries
 		kgo.RetryBackoffFn(func(int) time.Duration { return 250 * time.Millisecond }),
 		kgo.MetadataMinAge(time.Second),
 	)
 	return franzGo{client}, err
 }
 
-func (f franzGo) Produce(ctx context.Context, records []record) error {
-	all := make([]*kgo.Record, len(records))
-	for i, r := range records {
-		all[i] = &kgo.Record{Topic: r.Topic, Key: r.Key, Value: r.Value, Headers: []kgo.RecordHeader{{Key: "id", Value: r.id}}}
+func (f franzGo) Produce(ctx context.Context, messages []Message, deliveries []*waybill.Delivery) (int, error) {
+	records, keyless := make([]*kgo.Record, len(messages)), rand.Int32() // one partition for all that have no key
+	for i, m := range messages {
+		id := kgo.RecordHeader{Key: "id", Value: []byte(deliveries[i].IdempotencyKey())}
+		records[i] = &kgo.Record{Topic: m.Topic, Key: m.Key, Value: m.Value, Headers: []kgo.RecordHeader{id}, Partition: keyless}
 	}
-	err := f.ProduceSync(ctx, all...).FirstErr()
-	switch code, _ := errors.AsType[*kerr.Error](err); code {
-	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTopicException:
-		return waybill.Permanent(err)
-	case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.TopicAuthorizationFailed:
-		return err
+	sent, err := len(records), error(nil)
+	for _, result := range f.ProduceSync(ctx, records...) { // the results can be in any order
+		if result.Err != nil && slices.Contains(records[:sent], result.Record) {
+			sent, err = slices.Index(records, result.Record), result.Err
+		}
 	}
-	return waybill.Unavailable(err) // nil stays nil
+	if errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) || errors.Is(err, kerr.InvalidRecord) {
+		return sent, err // not Permanent, because another call's message may have been in the same batch
+	}
+	return sent, waybill.Unavailable(err) // nil stays nil
 }

@@ -42,7 +42,7 @@ require (
 
 require (
 	github.com/pierrec/lz4/v4 v4.1.34 // indirect
-	github.com/twmb/franz-go/pkg/kmsg v1.15.3 // indirect
+	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 	golang.org/x/net v0.47.0 // indirect
 )
 

@@ -27,11 +27,15 @@ import (
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
+// slots is more than the shards of one topic, so that the others keep going while its calls wait for a timeout.
+const slots = 100
+
 var (
 	broker = flag.String("broker", "localhost:9092", "the address of a Kafka broker")
 	topic  = flag.String("topic", "invoices", "the topic for the lines of the input")
 	client = flag.String("client", "franz-go", "franz-go or kafka-go")
 	move   = flag.Bool("move", false, "first move the unsent rows of the table outbox")
+	step   = flag.Int("switch", 0, "deploy 1 or 2 of a switch from the recipe of Waybill 0.10.0")
 )
 
 func main() {
@@ -58,7 +62,14 @@ func run(ctx context.Context) error {
 		return err
 	}
 	reg := waybill.NewRegistry()
-	declareOutbox(reg, publisher(kafka))
+	switch *step {
+	case 1:
+		declareOutbox(reg, oldShard, inTurn(pool, kafka))
+	case 2:
+		declareOutbox(reg, sharder(kafka), inTurn(pool, kafka))
+	default:
+		declareOutbox(reg, sharder(kafka), publisher(kafka))
+	}
 	store, err := postgres.Open(ctx, pool, reg)
 	if err != nil {
 		return err
@@ -69,7 +80,7 @@ func run(ctx context.Context) error {
 		}
 	}
 	go commitInput(ctx, pool, store)
-	return bridge.Run(ctx, store, local.New())
+	return bridge.Run(ctx, store, local.New(), bridge.Options{Slots: slots})
 }
 
 func connect(client, broker string) (producer, error) {
@@ -77,7 +88,7 @@ func connect(client, broker string) (producer, error) {
 	case "franz-go":
 		return newFranzGo(broker)
 	case "kafka-go":
-		return newKafkaGo(broker), nil
+		return newKafkaGo(broker)
 	}
 	return nil, fmt.Errorf("unknown client %q: use franz-go or kafka-go", client)
 }

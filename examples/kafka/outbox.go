@@ -2,64 +2,78 @@ package main
 
 import (
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
-	"hash/crc32"
+	"math/rand/v2"
+	"time"
+	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
 )
 
+// Make shards a multiple of each topic's number of partitions. Then a shard only writes to one partition.
+const shards = 48
+
 type Message struct {
 	Topic      string
-	Key, Value []byte // any bytes, such as Protobuf
+	Key, Value []byte // any bytes; a message with a nil Key isn't kept in order
 }
 
-func declareOutbox(reg *waybill.Registry, publish func(context.Context, []Message) error) {
-	waybill.Declare[Message](reg, "kafka.message")
-	shard := waybill.KeyOf(func(m Message) string { return fmt.Sprint("shard-", crc32.ChecksumIEEE(m.Key)%64) })
-	waybill.OnMany(reg, "kafka.publish", publish, waybill.Options{
-		MaxEvents: 1000,
-		Flow:      &waybill.Flow{Key: shard, Ordered: true},
-	})
+// MarshalJSON adds copies that an operator can search and read, because Key and Value are stored as base64.
+func (m Message) MarshalJSON() ([]byte, error) {
+	stored := map[string]any{"Topic": m.Topic, "Key": m.Key, "Value": m.Value, "KeyText": string(m.Key)}
+	if json.Valid(m.Value) && utf8.Valid(m.Value) {
+		stored["JSON"] = json.RawMessage(m.Value)
+	}
+	return json.Marshal(stored)
 }
 
-// record is a message with the value of its header "id", by which consumers recognize a copy.
-type record struct {
-	Message
-	id []byte
-}
-
-// producer is one of the two clients. Your program only needs one.
 type producer interface {
-	// Produce returns when Kafka has acknowledged all records, or when none of them can still be sent. Its error is
-	// waybill.Permanent if a record is at fault, and waybill.Unavailable if Kafka is. A missing or forbidden topic is an
-	// ordinary error, so that Waybill finds the message and keeps retrying only that one.
-	Produce(ctx context.Context, records []record) error
+	// Partition is your partitioner. It picks one of n partitions for a key.
+	Partition(key []byte, n int) int
+	// Produce waits for Kafka. If it fails, sent is the number of messages before the first one that failed.
+	Produce(ctx context.Context, messages []Message, deliveries []*waybill.Delivery) (sent int, err error)
 	Close()
 }
 
-// requestBytes is below Kafka's default limit for one batch.
-const requestBytes = 900_000
+func declareOutbox(reg *waybill.Registry, shard func(Message) string, publish func(context.Context, []Message) error) {
+	waybill.Declare[Message](reg, "kafka.message")
+	waybill.OnMany(reg, "kafka.publish", publish, waybill.Options{
+		MaxEvents: 1000,
+		Lease:     20 * time.Second, // behind PgBouncer, a killed replica keeps its shards for this long
+		Timeout:   time.Minute,
+		Flow:      &waybill.Flow{Key: waybill.KeyOf(shard), Ordered: true},
+	})
+}
 
-// publisher sends a large call in parts, one after another. If a client had to divide it, a later part could succeed
-// after an earlier one has failed.
+func sharder(kafka producer) func(Message) string {
+	return func(m Message) string {
+		if m.Key == nil {
+			return fmt.Sprint(m.Topic, "/keyless-", rand.N(16))
+		}
+		return fmt.Sprint(m.Topic, "/", kafka.Partition(m.Key, shards))
+	}
+}
+
+// publisher sends a call in parts that each fit in one of Kafka's batches. If the client had to divide them, a later
+// batch could succeed after an earlier one has failed.
 func publisher(kafka producer) func(context.Context, []Message) error {
 	return func(ctx context.Context, messages []Message) error {
-		var part []record
-		bytes := 0
-		for i, d := range waybill.DeliveriesFrom(ctx) {
-			if messages[i].Topic == "" { // the clients' errors for this look like an outage
-				return waybill.Permanent(errors.New("the message doesn't have a topic"))
-			}
-			size := len(messages[i].Key) + len(messages[i].Value) + 100 // with the header
-			if len(part) > 0 && bytes+size > requestBytes {
-				if err := kafka.Produce(ctx, part); err != nil {
-					return err
+		deliveries := waybill.DeliveriesFrom(ctx)
+		isRetry := !deliveries[0].DeferredAt.IsZero() // then the first message goes alone, which avoids most copies
+		for start, end := 0, 0; start < len(messages); start = end {
+			for bytes := 0; end < len(messages); end++ {
+				bytes += len(messages[end].Key) + len(messages[end].Value) + 100 // with the header
+				if end > start && (bytes > 900_000 || isRetry && start == 0) {
+					break
 				}
-				part, bytes = nil, 0
 			}
-			part, bytes = append(part, record{messages[i], []byte(d.IdempotencyKey())}), bytes+size
+			if sent, err := kafka.Produce(ctx, messages[start:end], deliveries[start:end]); err != nil && start+sent > 0 {
+				return waybill.Except(map[int]error{start + sent: err})
+			} else if err != nil {
+				return err // if one message is at fault, Waybill splits the call to find it
+			}
 		}
-		return kafka.Produce(ctx, part)
+		return nil
 	}
 }

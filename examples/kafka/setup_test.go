@@ -4,6 +4,8 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -16,20 +18,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
 var clients = []string{"franz-go", "kafka-go"}
-
-func TestMain(m *testing.M) {
-	if os.Args[0] == "replica" {
-		main()
-		return
-	}
-	m.Run()
-}
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -38,34 +33,84 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+const (
+	partitions   = 6
+	missingTopic = "missing"
+)
+
 // testBundle has a database with the old table, and franz-go's in-process broker.
 type testBundle struct {
 	testing.TB
-	url, broker string
-	pool        *pgxpool.Pool
-	store       *postgres.Store // only fires
-	down        atomic.Bool     // the broker drops all connections, even before an answer
+	client, program string // of the replicas
+	url, broker     string
+	pool            *pgxpool.Pool
+	store           *postgres.Store // only fires
+	cluster         *kfake.Cluster
+	down            atomic.Bool // the broker drops all connections, even before an answer
 }
 
-func setup(t testing.TB) *testBundle {
-	b := &testBundle{TB: t, url: services.Migrated(t)}
+func setup(t testing.TB, client string) *testBundle {
+	b := &testBundle{TB: t, client: client, url: services.Migrated(t)}
 	config := must(pgxpool.ParseConfig(b.url))
 	config.MaxConns = 16
 	b.pool = must(pgxpool.NewWithConfig(context.Background(), config))
 	t.Cleanup(b.pool.Close)
 	b.exec(`CREATE TABLE outbox (id bigserial PRIMARY KEY, topic text, key bytea, value bytea, sent_at timestamptz);
 		CREATE INDEX ON outbox (id) WHERE sent_at IS NULL`)
-	reg := waybill.NewRegistry()
-	declareOutbox(reg, nil)
-	b.store = must(postgres.Open(t.Context(), b.pool, reg))
-	cluster := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(4, *topic),
+	b.cluster = must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, *topic),
 		kfake.ListenFn(func(network, _ string) (net.Listener, error) {
 			inner, err := net.Listen(network, "127.0.0.1:0")
 			return listener{inner, &b.down}, err
 		})))
-	t.Cleanup(cluster.Close)
-	b.broker = cluster.ListenAddrs()[0]
+	t.Cleanup(b.cluster.Close)
+	b.broker = b.cluster.ListenAddrs()[0]
+	kafka := must(connect(client, b.broker))
+	t.Cleanup(kafka.Close)
+	b.store = b.open(sharder(kafka))
 	return b
+}
+
+// eachClient runs a test with the oldest and the newest version of both clients.
+func eachClient(t *testing.T, test func(b *testBundle)) {
+	t.Parallel()
+	for _, client := range clients {
+		withVersion(t, client, oldest, test)
+		withVersion(t, client, newest, test)
+	}
+}
+
+func withVersion(t *testing.T, client string, p program, test func(b *testBundle)) {
+	t.Run(client+"/"+p.name, func(t *testing.T) {
+		t.Parallel()
+		program := p.build()
+		b := setup(t, client)
+		b.program = program
+		test(b)
+	})
+}
+
+func (b *testBundle) open(shard func(Message) string) *postgres.Store {
+	reg := waybill.NewRegistry()
+	declareOutbox(reg, shard, nil)
+	return must(postgres.Open(b.Context(), b.pool, reg))
+}
+
+// fire commits the messages with the numbers from first up to but not including end.
+func (b *testBundle) fire(first, end int, message func(n int) Message) {
+	var messages []any
+	for n := first; n < end; n++ {
+		messages = append(messages, message(n))
+	}
+	must(b.store.FireAll(b.Context(), messages...))
+}
+
+// awaitPending waits until only so many messages are unpublished.
+func (b *testBundle) awaitPending(n int) {
+	b.Helper()
+	poll.Until(b, fmt.Sprint("a backlog of ", n), func() bool {
+		time.Sleep(100 * time.Millisecond)
+		return b.count(`waybill.delivery`) <= n
+	})
 }
 
 type listener struct {
@@ -97,10 +142,17 @@ func (b *testBundle) count(from string, args ...any) (n int) {
 	return n
 }
 
-func (b *testBundle) start(client string) *process.Process {
-	cmd := exec.Command(os.Args[0])
-	cmd.Args = []string{"replica", "-move", "-client", client, "-broker", b.broker}
-	cmd.Env = append(os.Environ(), "DATABASE_URL="+b.url)
+func (b *testBundle) start(args ...string) *process.Process {
+	return b.run(b.replica(b.program, args...))
+}
+
+func (b *testBundle) replica(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(program, append(args, "-move", "-client", b.client, "-broker", b.broker)...)
+	cmd.Env = append(os.Environ(), "DATABASE_URL="+b.url+"&pool_max_conns=8")
+	return cmd
+}
+
+func (b *testBundle) run(cmd *exec.Cmd) *process.Process {
 	p := must(process.Start(cmd))
 	b.Cleanup(func() {
 		p.Kill()
@@ -111,22 +163,22 @@ func (b *testBundle) start(client string) *process.Process {
 	return p
 }
 
-// published returns all records of the topic. It finds their end by adding a mark to each partition.
-func (b *testBundle) published() (records []*kgo.Record) {
+// published returns all records of a topic. It finds their end by adding a mark to each partition.
+func (b *testBundle) published(topic string) (records []*kgo.Record) {
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
-	reader := must(kgo.NewClient(kgo.SeedBrokers(b.broker), kgo.ConsumeTopics(*topic), kgo.RecordPartitioner(kgo.ManualPartitioner())))
+	reader := must(kgo.NewClient(kgo.SeedBrokers(b.broker), kgo.ConsumeTopics(topic), kgo.RecordPartitioner(kgo.ManualPartitioner())))
 	defer reader.Close()
-	open := int32(4)
+	open, mark := int32(partitions), rand.Text() // earlier calls have left their marks too
 	for partition := range open {
-		must(reader.ProduceSync(ctx, &kgo.Record{Topic: *topic, Partition: partition}).First())
+		must(reader.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(mark)}).First())
 	}
 	for open > 0 {
 		fetched := reader.PollFetches(ctx)
 		for _, r := range must(fetched.Records(), fetched.Err()) {
-			if r.Key == nil {
+			if string(r.Value) == mark {
 				open--
-			} else {
+			} else if len(r.Headers) > 0 {
 				records = append(records, r)
 			}
 		}

@@ -46,6 +46,9 @@ func TestCode(t *testing.T) {
 		var earlier []*ast.File
 		for _, at := range goBlock.FindAllStringSubmatchIndex(page, -1) {
 			code := page[at[2]:at[3]]
+			if strings.Contains(code, "newFranzGo(") { // it needs the files of examples/kafka, whose tests run it
+				continue
+			}
 			place := fmt.Sprintf("%s:%d", path, strings.Count(page[:at[2]], "\n")+1)
 			line := fmt.Sprintf("\n//line %s\n", place)
 			file, err := parse("block", "//line "+place+"\n"+code) // a whole program

@@ -7,7 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -132,4 +135,12 @@ func TestStreamHasEachEventOnceAndInOrder(t *testing.T) {
 			t.Errorf("the stream has %v, want a repeated message", got)
 		}
 	})
+}
+
+func TestGuideHasThePublisherThatRuns(t *testing.T) {
+	_, section, _ := strings.Cut(string(must(os.ReadFile("../../../../docs/from-outbox-table.md"))), "## Publish to NATS")
+	block := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(section)
+	if block == nil || !strings.Contains(string(must(os.ReadFile("publish_test.go"))), block[1]) {
+		t.Error("the guide doesn't have the example in publish_test.go")
+	}
 }
