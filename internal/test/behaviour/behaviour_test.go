@@ -4,6 +4,7 @@ package behaviour
 
 import (
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,6 +36,15 @@ func TestBehaviour(t *testing.T) {
 	}
 }
 
+// playableBy leaves out the builds that are too old for a scenario, or all of them if the first one is.
+func (c scenario) playableBy(builds []build) []build {
+	isTooOld := func(b build) bool { return c.needs10 && b.before10 }
+	if isTooOld(builds[0]) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(builds), isTooOld)
+}
+
 // compare plays the scenarios of a place, and compares the first build with each of the others.
 func compare(t *testing.T, place string, builds []build) {
 	var intentions []intention
@@ -46,7 +56,8 @@ func compare(t *testing.T, place string, builds []build) {
 	defer scenarios.Wait()
 	scenarios.SetLimit(max(1, programsPerPlace/len(builds)))
 	for _, c := range scenariosOf(place) {
-		if c.soakOnly && !soak.Full {
+		builds := c.playableBy(builds)
+		if len(builds) < 2 || (c.soakOnly && !soak.Full) {
 			continue
 		}
 		scenarios.run(t, c.name, func(t *testing.T) {

@@ -20,7 +20,8 @@
 //
 // Write a function with the steps in steps_test.go, and add it to the list in scenarios_test.go. If it makes sense with
 // every ordinary option, add it to combinations_test.go instead. Run it once with -v, and check that its facts are the
-// ones that you expect.
+// ones that you expect. A scenario that needs the API of 0.10.0 goes into results_test.go, and isn't played with older
+// releases. End it with noteDetails if you can, which also compares each run, each call of a hook and the history.
 //
 // The facts must stay the same if the machine pauses for 6 seconds at any point, so follow these rules:
 //

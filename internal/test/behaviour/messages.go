@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
 )
 
 // Config is the program's only argument, as JSON.
@@ -15,6 +16,11 @@ type Config struct {
 	Drain     time.Duration // how long runs may continue after a stop
 	MaxConns  int           // of the MySQL store, in the releases that have this option
 	Receivers map[string]Options
+
+	// These need 0.10.0.
+	Hooks      bool // report the calls of the worker's hooks
+	Quarantine bool // only together with Hooks
+	NewServer  bool // use Outbox.NewServer
 }
 
 // Options configure a receiver in a lane of its own, or a queue of the Outbox. Zero values keep Waybill's defaults.
@@ -22,17 +28,24 @@ type Options struct {
 	MaxAttempts    int
 	Timeout, Lease time.Duration
 	OnTx           bool
-	Ordered        bool
+	Keyed, Ordered bool // order implies keys
 	Limit          waybill.Limit
+	GiveUpAfter    time.Duration
+
+	// These need 0.10.0.
+	ExpiresAfter time.Duration
+	MaxEvents    int  // if this is set, the receiver uses OnMany
+	Except       bool // a call says which of its events have failed, instead of returning the first error
 }
 
 // A Job is an event with one delivery.
 type Job struct {
 	Name     string // jobs that can take each other's place share a name, and are counted together
 	Receiver string
-	Key      string // for order
+	Key      string // for a receiver with keys
 	Does     Act
-	Always   bool // otherwise Does only applies to the job's first run in each process, and later runs succeed
+	For      time.Duration // the wait that Retry, Defer and Snooze ask for
+	Always   bool          // otherwise Does only applies to the job's first run in each process, and later runs succeed
 }
 
 // An Act is what a run does.
@@ -45,6 +58,14 @@ const (
 	Wait    Act = "wait"   // blocks until the gate opens or its context ends
 	Ignore  Act = "ignore" // blocks until the gate opens, and ignores its context
 	Query   Act = "query"  // blocks until it gets a connection from the program's pool or its context ends
+	Cancel  Act = "cancel" // returns waybill.Cancel
+	Retry   Act = "retry"  // returns waybill.RetryAfter
+	Defer   Act = "defer"  // returns waybill.Defer
+	Snooze  Act = "snooze" // returns waybill.Snooze
+	Down    Act = "down"   // returns waybill.Unavailable
+	Panic   Act = "panic"
+	Crash   Act = "crash" // ends the process, unless the gate is open
+	Stall   Act = "stall" // blocks in the hook Taken, and so before the run, until the gate opens
 )
 
 // A Command is a line of JSON on the program's standard input. The program answers with a report of the kind Done.
@@ -66,6 +87,7 @@ const (
 	EndLeases    Verb = "end leases"    // spare the test the wait for the leases of earlier processes
 	StartBatches Verb = "start batches" // try a member that has been pruned, and one that never existed
 	List         Verb = "list"          // read the outcomes from the store
+	Inspect      Verb = "inspect"       // read the history and the pauses
 )
 
 // A Report is a line of JSON on the program's standard output.
@@ -75,6 +97,17 @@ type Report struct {
 	Fired    []int64           // the answer to Fire
 	Accepted map[string]bool   // the answer to StartBatches
 	Outcomes map[int64]Outcome // the answer to List, by event
+	History  []store.Attempt   // the answer to Inspect, newest first
+	Pauses   []store.Pause     // the same
+	Run      Run               // with Started
+	Hook     string            // with Hooked: the hook's name and arguments
+}
+
+// A Run is what a receiver is told about a delivery.
+type Run struct {
+	Attempt, LostRuns int
+	WasDeferred       bool
+	Call              []int64 // the events of an OnMany call
 }
 
 // A Kind is what a report is about.
@@ -86,6 +119,7 @@ const (
 	Blocked      Kind = "blocked" // a run waits for the gate or the pool
 	Unblocked    Kind = "unblocked"
 	ContextEnded Kind = "context ended" // of a blocked run
+	Hooked       Kind = "hooked"        // the worker has called a hook
 	Stopped      Kind = "stopped"       // Waybill's Run has returned
 )
 

@@ -34,12 +34,20 @@ func serversOf(t *testing.T, place string) Config {
 }
 
 // A build is the program with the code of one commit.
-type build struct{ commit, path string }
+type build struct {
+	commit, path string
+	before10     bool // the commit is older than 0.10.0
+}
 
 func buildAll(t *testing.T, commits ...string) (builds []build) {
 	const messages, main = "internal/test/behaviour", "internal/test/behaviour/program"
 	for _, commit := range commits {
-		builds = append(builds, build{commit, release.Build(t, commit, main, main, messages)})
+		b, tags := build{commit: commit, before10: !release.Includes(t, commit, release10)}, ""
+		if b.before10 {
+			tags = "before_0_10"
+		}
+		b.path = release.BuildWithTags(t, tags, commit, main, main, messages)
+		builds = append(builds, b)
 	}
 	return builds
 }
@@ -78,6 +86,7 @@ func play(t *testing.T, c scenario, config Config, path string) facts {
 		config.Address = filepath.Join(config.Address, config.Namespace+".db")
 	}
 	config.Drain, config.MaxConns = c.drain, c.maxConns
+	config.Hooks, config.Quarantine, config.NewServer = c.needs10, c.quarantine, c.newServer
 	config.Receivers = map[string]Options{troubled: c.troubled, healthy: c.healthy}
 	s := &side{
 		program: startProgram(t, path, config), path: path, config: config, options: c.troubled,

@@ -47,9 +47,14 @@ func startProgram(t *testing.T, path string, config Config) *program {
 // do sends a command and returns its answer.
 func (p *program) do(verb Verb, jobs ...Job) Report {
 	before := p.count(Done)
-	p.must(json.NewEncoder(p.input).Encode(Command{verb, jobs}))
+	p.send(verb, jobs...)
 	poll.Until(p.t, "the program answers the command "+string(verb), func() bool { return p.count(Done) > before })
 	return p.reports[Done][before]
+}
+
+// send doesn't wait for the answer.
+func (p *program) send(verb Verb, jobs ...Job) {
+	p.must(json.NewEncoder(p.input).Encode(Command{verb, jobs}))
 }
 
 // count returns how many reports of a kind this process has made.

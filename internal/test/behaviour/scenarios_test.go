@@ -15,16 +15,21 @@ type scenario struct {
 	troubled, healthy Options
 	drain             time.Duration
 	maxConns          int
+	quarantine        bool
+	newServer         bool
 	play              func(*side)
 	soakOnly          bool
+	needs10           bool // older releases than 0.10.0 don't play it
+}
+
+type specialCase struct {
+	always, inSoak string // names of places
+	scenario
 }
 
 // specialCases are the scenarios that aren't combinations of ordinary options and trouble. The longest come first,
 // because they start in this order.
-var specialCases = []struct {
-	always, inSoak string // names of places
-	scenario
-}{
+var specialCases = []specialCase{
 	{"", "sqlite postgres mysql", scenario{
 		name: "endless-hang/short-lease", play: endlessHang, troubled: Options{Timeout: 2 * time.Second, Lease: 3 * pause},
 	}},
@@ -61,7 +66,8 @@ var specialCases = []struct {
 
 // scenariosOf returns all scenarios of a place, including those of the soak.
 func scenariosOf(place string) (all []scenario) {
-	for _, c := range specialCases {
+	for i, c := range slices.Concat(specialCases, since10) {
+		c.needs10 = i >= len(specialCases)
 		c.soakOnly = slices.Contains(strings.Fields(c.inSoak), place)
 		if c.soakOnly || slices.Contains(strings.Fields(c.always), place) {
 			all = append(all, c.scenario)

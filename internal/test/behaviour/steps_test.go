@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/waybill-go/waybill/store"
 )
 
 // The program has two receivers, each in its own lane.
@@ -99,6 +101,16 @@ func (s *side) finished(events []int64) func() bool {
 }
 
 func (s *side) awaitFinished(events []int64) { s.await("the jobs finish", s.finished(events)) }
+
+// awaitRecorded waits until each job has an entry in the history, even if it hasn't finished.
+func (s *side) awaitRecorded(events []int64) {
+	s.await("the jobs' first runs are recorded", func() bool {
+		history := s.do(Inspect).History
+		return !slices.ContainsFunc(events, func(event int64) bool {
+			return !slices.ContainsFunc(history, func(a store.Attempt) bool { return a.EventID == event })
+		})
+	})
+}
 
 func (s *side) countFinished(events []int64) (n int) {
 	outcomes := s.do(List).Outcomes

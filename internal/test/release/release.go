@@ -21,10 +21,19 @@ const Checkout = "checkout"
 // The commit's go.mod chooses the dependencies, unless GOFLAGS has a -modfile with an absolute path.
 func Build(t testing.TB, commit, main string, fromCheckout ...string) string {
 	t.Helper()
+	return BuildWithTags(t, "", commit, main, fromCheckout...)
+}
+
+// BuildWithTags is like Build, with build tags that can leave out the files that an old commit can't compile.
+func BuildWithTags(t testing.TB, tags, commit, main string, fromCheckout ...string) string {
+	t.Helper()
 	root := strings.TrimSpace(run(t, exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/waybill-go/waybill")))
 	program := filepath.Join(t.TempDir(), filepath.Base(main))
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program) // -w makes linking faster
 	build.Dir = root
+	if tags != "" {
+		build.Args = append(build.Args, "-tags", tags)
+	}
 	if commit != Checkout {
 		build.Dir = extract(t, root, commit)
 		build.Env = append(build.Environ(), "GOWORK=off")
@@ -33,6 +42,12 @@ func Build(t testing.TB, commit, main string, fromCheckout ...string) string {
 	build.Args = append(build.Args, "./"+main)
 	run(t, build)
 	return program
+}
+
+// Includes reports whether a commit is the same as another one, or comes after it. The checkout includes all commits.
+func Includes(t testing.TB, commit, other string) bool {
+	t.Helper()
+	return commit == Checkout || run(t, exec.Command("git", "rev-list", "-1", other, "^"+commit, "--")) == ""
 }
 
 // extract returns a folder with the files of a commit. The folder stays in the user's cache, because Go only reuses a

@@ -26,8 +26,12 @@ func declare[T troubledJob | healthyJob](name string, config behaviour.Config, r
 	o := config.Receivers[name]
 	options := waybill.Options{
 		Lane: name, MaxAttempts: o.MaxAttempts, Timeout: o.Timeout, Lease: o.Lease, Flow: flowOf(o), OnFailure: failureEvent,
+		GiveUpAfter: o.GiveUpAfter,
 	}
-	if o.Ordered {
+	if o.ExpiresAfter > 0 {
+		newer.expire(&options, o.ExpiresAfter)
+	}
+	if o.Keyed || o.Ordered {
 		options.Flow.Key = waybill.KeyOf(func(job T) string { return behaviour.Job(job).Key })
 	}
 	run := func(ctx context.Context, job T) error { return r.run(ctx, behaviour.Job(job)) }
@@ -36,6 +40,8 @@ func declare[T troubledJob | healthyJob](name string, config behaviour.Config, r
 	}
 	waybill.Declare[T](reg, name)
 	switch {
+	case o.MaxEvents > 0:
+		newer.onMany(reg, name, options, o, r)
 	case !o.OnTx:
 		waybill.On(reg, name, run, options)
 	case config.Store == "postgres":
@@ -51,7 +57,11 @@ func declare[T troubledJob | healthyJob](name string, config behaviour.Config, r
 	}
 }
 
-func newBridge(config behaviour.Config, st store.Store) engine {
+func newBridge(config behaviour.Config, st store.Store, r *receiver) engine {
+	options := bridge.Options{Drain: config.Drain}
+	if config.Hooks {
+		newer.watch(&options, config, r)
+	}
 	return engine{
 		event: func(job behaviour.Job) any {
 			if job.Receiver == "healthy" {
@@ -60,13 +70,13 @@ func newBridge(config behaviour.Config, st store.Store) engine {
 			return troubledJob(job)
 		},
 		run: func(ctx context.Context) error {
-			return bridge.Run(ctx, st, local.New(), bridge.Options{Drain: config.Drain})
+			return bridge.Run(ctx, st, local.New(), options)
 		},
 	}
 }
 
 func flowOf(o behaviour.Options) *waybill.Flow {
-	if !o.Ordered && o.Limit == (waybill.Limit{}) {
+	if !o.Keyed && !o.Ordered && o.Limit == (waybill.Limit{}) {
 		return nil
 	}
 	return &waybill.Flow{Ordered: o.Ordered, Limit: o.Limit}

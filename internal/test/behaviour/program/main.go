@@ -1,5 +1,6 @@
 // Program is the application that package behaviour builds against each release. It follows the commands on its
-// standard input, and reports what its receivers see. It may only use public API that all compared releases have.
+// standard input, and reports what its receivers see. It may only use public API that all compared releases have,
+// except in since_0_10.go.
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/behaviour"
+	"github.com/waybill-go/waybill/store"
 )
 
 const failureEvent = "job.failed"
@@ -64,6 +66,9 @@ func main() {
 			answer.Accepted = db.startBatches(ctx)
 		case behaviour.List:
 			answer.Outcomes = db.outcomes(ctx, config)
+		case behaviour.Inspect:
+			answer.History = must(db.outside.History(ctx, store.HistoryFilter{Limit: maxRows}))
+			answer.Pauses = must(db.outside.Pauses(ctx))
 		default:
 			log.Fatalf("unknown command %q", command.Do)
 		}
@@ -84,7 +89,7 @@ func setUp(ctx context.Context, config behaviour.Config, r *receiver) (database,
 	must(db.tables.ExecContext(ctx, "CREATE TABLE IF NOT EXISTS "+writesTable(config)+" (event bigint)"))
 	r.pool = db.pool
 	if config.Redis == "" {
-		return db, newBridge(config, db.store)
+		return db, newBridge(config, db.store, r)
 	}
 	return db, newOutbox(config, db.store, r)
 }

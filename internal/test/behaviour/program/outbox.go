@@ -35,7 +35,12 @@ func newOutbox(config behaviour.Config, st store.Store, r *receiver) engine {
 			return must(outbox.Event(taskOf(job, config.Receivers[job.Receiver]), asynq.Queue(queueOf(job.Receiver))))
 		},
 		run: func(ctx context.Context) error {
-			server := asynq.NewServer(redis, settings)
+			var server *asynq.Server
+			if config.NewServer {
+				server = newer.newServer(outbox, redis, settings)
+			} else {
+				server = asynq.NewServer(redis, settings)
+			}
 			check(server.Start(outbox.Handler(asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
 				return r.run(ctx, jobIn(task.Payload()))
 			}))))

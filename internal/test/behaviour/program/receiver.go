@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
 	"sync"
 
 	"github.com/waybill-go/waybill"
@@ -17,10 +18,21 @@ type receiver struct {
 }
 
 func (r *receiver) run(ctx context.Context, job behaviour.Job) error {
-	event := waybill.DeliveryFrom(ctx).Event.ID
-	say := func(kind behaviour.Kind) { report(behaviour.Report{Kind: kind, Event: event}) }
-	say(behaviour.Started)
-	_, again := r.started.LoadOrStore(event, true)
+	d := waybill.DeliveryFrom(ctx)
+	reportStart(d, nil)
+	return r.act(ctx, d, job)
+}
+
+func reportStart(d *waybill.Delivery, call []int64) {
+	report(behaviour.Report{Kind: behaviour.Started, Event: d.Event.ID, Run: behaviour.Run{
+		Attempt: d.Attempt, LostRuns: d.LostRuns, WasDeferred: !d.DeferredAt.IsZero(), Call: call,
+	}})
+}
+
+func (r *receiver) act(ctx context.Context, d *waybill.Delivery, job behaviour.Job) error {
+	say := func(kind behaviour.Kind) { report(behaviour.Report{Kind: kind, Event: d.Event.ID}) }
+	d.Answer = "to " + job.Name
+	_, again := r.started.LoadOrStore(d.Event.ID, true)
 	switch {
 	case again && !job.Always:
 		return nil
@@ -28,8 +40,22 @@ func (r *receiver) run(ctx context.Context, job behaviour.Job) error {
 		return errors.New("the service is down")
 	case job.Does == behaviour.Reject:
 		return waybill.Permanent(errors.New("the service has rejected the job"))
+	case job.Does == behaviour.Cancel:
+		return newer.cancel(errors.New("the job is no longer needed"))
+	case job.Does == behaviour.Retry:
+		return waybill.RetryAfter(job.For)
+	case job.Does == behaviour.Defer:
+		return waybill.Defer(job.For)
+	case job.Does == behaviour.Snooze:
+		return newer.snooze(job.For)
+	case job.Does == behaviour.Down:
+		return newer.unavailable(errors.New("the service is down"))
+	case job.Does == behaviour.Panic:
+		panic("the receiver has a bug")
 	case job.Does == behaviour.Succeed, r.gate.Err() != nil:
 		return nil
+	case job.Does == behaviour.Crash:
+		os.Exit(3)
 	}
 
 	say(behaviour.Blocked)
