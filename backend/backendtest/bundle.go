@@ -128,11 +128,19 @@ var timedOut = regexp.MustCompile(`i/o timeout|deadline exceeded|no answer|did n
 // warnings returns the warnings and errors in the log. On the wall clock it leaves out those that match timedOut,
 // because a busy machine can cause them while the queue works.
 func (b *testBundle) warnings(t *testing.T) []string {
-	lines := append(b.log.Lines("level=WARN"), b.log.Lines("level=ERROR")...)
 	if bubble.Inside(t) {
-		return lines
+		return b.complaints()
 	}
-	return slices.DeleteFunc(lines, timedOut.MatchString)
+	return slices.DeleteFunc(b.complaints(), timedOut.MatchString)
+}
+
+// timeouts returns the warnings and errors that match timedOut.
+func (b *testBundle) timeouts() []string {
+	return slices.DeleteFunc(b.complaints(), func(line string) bool { return !timedOut.MatchString(line) })
+}
+
+func (b *testBundle) complaints() []string {
+	return append(b.log.Lines("level=WARN"), b.log.Lines("level=ERROR")...)
 }
 
 var logText = regexp.MustCompile(`msg=("(\\.|[^"])*"|\S*)`)

@@ -33,7 +33,6 @@ func (q channelQueue) Enqueue(_ context.Context, _ string, messages []waybill.Me
 }
 
 func (q channelQueue) Consume(ctx context.Context, _ string, _ int, handle backend.Handler) error {
-	q.log.Warn("reconnected")
 	for {
 		select {
 		case <-ctx.Done():
@@ -53,6 +52,7 @@ func TestWarningsCanHaveAnyWords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logger, log := logtest.New()
 		queue := channelQueue{make(chan []byte, 100), logger}
+		logger.Warn("reconnected")
 		inject := func(_ *testing.T, body []byte) { queue.bodies <- body }
 		notAMessage(t, newTestBundle(Harness{Backend: queue, Inject: inject}, log))
 	})
@@ -74,4 +74,43 @@ func TestTimeoutsOnlyCountAsWarningsInSimulatedTime(t *testing.T) {
 			t.Errorf("in simulated time, the warnings are %q", got)
 		}
 	})
+}
+
+// slowQueue delivers every message, but logs a timeout for some of them.
+type slowQueue struct {
+	channelQueue
+	timesOut func(id int64) bool
+}
+
+func (q slowQueue) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
+	return q.channelQueue.Consume(ctx, queue, slots, func(ctx context.Context, message waybill.Message) error {
+		err := handle(ctx, message)
+		if q.timesOut(message.DeliveryID) {
+			q.log.Warn("cannot acknowledge", "error", os.ErrDeadlineExceeded)
+		}
+		return err
+	})
+}
+
+func TestOnlyAQueueThatKeepsTimingOutFails(t *testing.T) {
+	const batch = 80
+	for name, c := range map[string]struct {
+		timesOut func(id int64) bool
+		fails    bool
+	}{
+		"never":            {func(int64) bool { return false }, false},
+		"now and then":     {func(id int64) bool { return id%3 == 0 }, false},
+		"one whole batch":  {func(id int64) bool { return id <= batch }, false},
+		"several rounds":   {func(id int64) bool { return id <= 2*batch }, false},
+		"on most messages": {func(id int64) bool { return id%10 != 0 }, true},
+		"on every message": {func(int64) bool { return true }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			logger, log := logtest.New()
+			b := newTestBundle(Harness{Backend: slowQueue{channelQueue{make(chan []byte, batch), logger}, c.timesOut}}, log)
+			if err := deliverQuietly(t, b, b.messages(batch)); (err != nil) != c.fails {
+				t.Errorf("got the error %v, want one: %t", err, c.fails)
+			}
+		})
+	}
 }

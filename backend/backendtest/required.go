@@ -3,6 +3,7 @@ package backendtest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,7 +16,7 @@ import (
 
 // Every queue must pass the cases in this file.
 
-// unchanged also requires that the queue logs no warning, except about timeouts on the wall clock.
+// unchanged also requires that the queue logs no warning, except about occasional timeouts on the wall clock.
 func unchanged(t *testing.T, b *testBundle) {
 	relays := []string{
 		"relay:1:ab", "a", "{braces}", "a:b:c:", ":", `quote " and backslash \`, "per%20cent %s %d", "<b>&amp;</b>",
@@ -30,13 +31,33 @@ func unchanged(t *testing.T, b *testBundle) {
 		}
 	}
 	messages[0].DeliveryID = 1<<63 - 1
-	stop := b.consume(t, 4, b.handle)
-	b.enqueue(t, messages)
-	b.awaitAll(t, messages)
-	stop()
-	if warnings := b.warnings(t); len(warnings) > 0 {
-		t.Errorf("the queue works, and has logged warnings:\n%s", strings.Join(warnings, ""))
+	if err := deliverQuietly(t, b, messages); err != nil {
+		t.Error(err)
 	}
+}
+
+// deliverQuietly passes messages through the queue, and returns what is wrong with its log.
+//
+// One pause of a busy machine can make a whole batch time out, so the number of timeouts alone proves nothing. If most
+// messages had one, it sends more, and only blames the queue if the same happens in every round.
+func deliverQuietly(t *testing.T, b *testBundle, messages []waybill.Message) error {
+	const rounds, perRound = 6, 20
+	var timeouts []string
+	for range rounds {
+		before := len(b.timeouts())
+		stop := b.consume(t, 4, b.handle)
+		b.enqueue(t, messages)
+		b.awaitAll(t, messages)
+		stop()
+		if warnings := b.warnings(t); len(warnings) > 0 {
+			return fmt.Errorf("the queue works, and has logged warnings:\n%s", strings.Join(warnings, ""))
+		}
+		if timeouts = b.timeouts(); len(timeouts)-before <= len(messages)/2 {
+			return nil
+		}
+		messages = b.messages(perRound)
+	}
+	return fmt.Errorf("the queue has logged a timeout for most messages in %d rounds in a row, for example:\n%s", rounds, timeouts[0])
 }
 
 // largeBatch also requires that the queue does not repeat each message.
