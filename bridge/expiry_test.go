@@ -327,6 +327,25 @@ func TestNothingExpiresEarlyWithoutOverload(t *testing.T) {
 	})
 }
 
+func TestNothingExpiresEarlyOnceAnOverloadIsOver(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		m := newMailer(t, stores.SQLite(t))
+		limited := &waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: 2 * time.Second, Burst: 1}}
+		sent := m.on("code", "code", 0, waybill.Options{ExpiresAfter: 20 * time.Second, Flow: limited})
+		m.run(newPlainQueue(1500*time.Millisecond), 2)
+		// Codes expire in the queue, so the relay learns to give up on those with less than 3 seconds left.
+		m.fireEvery(time.Second/2, time.Minute, mail("code", ""))
+		time.Sleep(90 * time.Second)
+		sent.Store(0)
+		m.fire(10, mail("code", "")) // the last one is enqueued with 2 seconds left
+		time.Sleep(25 * time.Second)
+		if sent.Load() != 10 {
+			t.Errorf("sent %d of 10", sent.Load())
+		}
+	})
+}
+
 func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 	t.Parallel()
 	const gap, length = 2 * time.Second, 4 * time.Minute

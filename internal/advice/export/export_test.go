@@ -40,6 +40,18 @@ func TestFormsOfAnExport(t *testing.T) {
 	}
 }
 
+func TestALaterDateSettlesTheOrderOfEarlierOnes(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		"at\n3/3/2026 09:30\n3/4/2026 09:30\n3/13/2026 09:30\n",
+		"at\n3/3/2026 09:30\n4/3/2026 09:30\n13/3/2026 09:30\n",
+	} {
+		if got, err := read(text, Format{}); !strings.HasPrefix(got, "[0s 24h0m0s 240h0m0s]") {
+			t.Errorf("%q: got %s, %v, want the second job after one day, and the third after ten", text, got, err)
+		}
+	}
+}
+
 func TestAFlagSettlesEachAmbiguity(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

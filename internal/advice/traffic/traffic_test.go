@@ -36,6 +36,24 @@ func TestAReplayAgreesWithTheSimulator(t *testing.T) {
 	}
 }
 
+// A trace of this size isn't copied. Its slots shrink instead.
+func TestGrowthAppliesToALargeTrace(t *testing.T) {
+	t.Parallel()
+	const jobs, growth = 200_000, 3
+	due, runs := make([]time.Duration, jobs), make([]time.Duration, jobs)
+	for i := range due { // they keep 10 slots busy, and 30 after the growth
+		due[i], runs[i] = time.Duration(i)*time.Second/10, time.Second
+	}
+	grown := FromTimes(time.Time{}, due, runs).Demand(growth, 0)
+	if waits := grown.Waits(all(36), 0.99); waits.Long > 1 {
+		t.Errorf("with 36 slots, the p99 wait is %g s, want none", waits.Long)
+	}
+	// The work of 20,000 s takes 25,000 s.
+	if waits := grown.Waits(all(24), 0.99); math.Abs(waits.Long-4950) > 100 {
+		t.Errorf("with 24 slots, the p99 wait is %g s, want about 4,950 s", waits.Long)
+	}
+}
+
 func TestALateAckDoesNotLengthenARun(t *testing.T) {
 	t.Parallel()
 	// Two slots run a backlog. The slower runs can only be from a time with more slots.

@@ -7,6 +7,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 // loopLasts includes the end of the first hold.
@@ -142,6 +143,29 @@ func TestQuarantineEnds(t *testing.T) {
 			}
 			if b.count(func(j *job) bool { return j.kills && !j.done.IsZero() }) < 30 {
 				b.Error("the thumbnails don't run after a rollback")
+			}
+		})
+	}
+}
+
+// A starting worker ends the holds of other builds, which are pauses too.
+func TestQuarantineLeavesAnOperatorsPauseAlone(t *testing.T) {
+	t.Parallel()
+	for name, taskTypes := range map[string]bool{"receiver": false, "task type": true} {
+		scenario(t, name, options{quarantine: true, sqlite: true, taskTypes: taskTypes}, func(b *testBundle) {
+			var err error
+			if taskTypes {
+				_, err = ops.PauseKey(b.ctx, b.store, tasks, "video", 0, ops.Action{Reason: "maintenance"})
+			} else {
+				_, err = ops.Pause(b.ctx, b.store, store.PauseRequest{Receiver: "video", By: "ann", Reason: "maintenance"})
+			}
+			b.check(err)
+			b.fire(1, video(time.Second))
+			b.start(1)
+			b.pass(30 * time.Second)
+			b.wantStarts("mail", 100, 10*time.Second)
+			if b.count(func(j *job) bool { return j.kind == "video" && !j.done.IsZero() }) > 0 {
+				b.Error("the video has run, although an operator has paused it")
 			}
 		})
 	}
