@@ -43,7 +43,7 @@ jobs:
       # A saved cache never changes, so the week in its key keeps it close to the code.
       - id: cache-key
         run: echo "prefix=$(go env GOVERSION)-$(date +%G-%V)" >>"$GITHUB_OUTPUT"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: /cache
           key: ${{ steps.cache-key.outputs.prefix }}-${{ matrix.step }}-${{ hashFiles('**/go.sum') }}
