@@ -13,6 +13,9 @@ ARGS   ?=
 # A short run only uses PostgreSQL and MariaDB for the stores' own suites, and SQLite for the tests above them.
 SHORT  ?= $(if $(and $(ALL),$(filter .,$(RUN))),true,false)
 
+# CI leaves it to the nightly run to repeat suites on other setups of the servers. See services.Repeat.
+REPEATS ?= $(if $(and $(ALL),$(filter file,$(origin RUN))),false,true)
+
 # How many packages `make test` compiles or tests at the same time. One more than the cores, because tests also wait.
 JOBS   ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 
@@ -75,8 +78,8 @@ SELECT          = internal/test/select.sh
 PACKAGES_OF     = $(if $(ALL),$(wildcard $(2)) $(shell $(SELECT) $(1)-packages),$(PKG))
 SYSTEM_PACKAGES = $(call PACKAGES_OF,system,./internal/test/behaviour ./cli ./internal/test/e2e ./store/postgres ./web)
 
-# `make race` looks where goroutines meet: at a short run of CONCURRENT, at all tests of RabbitMQ, and at the tests that
-# match SOME_TESTS in SOME_PACKAGES, on every database. `make race-all` looks everywhere.
+# `make race` looks where goroutines meet: at a short run of CONCURRENT, at backendtest on RabbitMQ, and at the tests
+# that match SOME_TESTS in SOME_PACKAGES, on every database. `make race-all` looks everywhere.
 CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/storage/port/... ./internal/storage/tracing ./store/internal/...
 SOME_PACKAGES  = ./bridge ./store/mysql ./store/postgres ./store/sqlite ./web ./metrics
 SOME_OF_STORES = TestStore/(Races|Together|Listen|^Transaction)|TestListen|TestWithTx|TestRelaysOfOneLane
@@ -118,8 +121,9 @@ test: ## run the quick tests (SHORT=false: on every database; ARGS=-count=1: wit
 	WAYBILL_TEST_SHORT=$(SHORT) $(TOTALS) $@ $(TEST) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(ARGS) $(PACKAGES)
 
 test-system: RUN = $(shell $(SELECT) system-tests)
-test-system: ## run the tests with processes, RabbitMQ, a browser, other tools, the last release or the servers' own timers
-	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); $(TOTALS) $@ $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
+test-system: ## run the tests with processes, RabbitMQ, a browser, other tools or the last release (REPEATS=true: on every setup)
+	@$(WITH_TOOLS); $(COMPILE) -tags system $(SYSTEM_PACKAGES); \
+	WAYBILL_TEST_REPEATS=$(REPEATS) $(TOTALS) $@ $(SYSTEM) $(ARGS) $(SYSTEM_PACKAGES)
 
 test-mysql: ## run only the MySQL cases of the quick tests
 	@$(WITH_SERVICES); WAYBILL_TEST_ONLY=mysql $(TOTALS) $@ $(TEST) -p $(JOBS) -count 1 -skip '^Example' $(ARGS) $(call PACKAGES_OF,mysql)
@@ -129,7 +133,7 @@ race: ## run the tests of concurrent code with the race detector (or all quick t
 	@$(WITH_TOOLS); WAYBILL_TEST_SHORT=$(SHORT) $(TOTALS) $@ $(TEST) $(RACE) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(if $(ALL),$(CONCURRENT),$(PKG))
 ifneq ($(ALL),)
 	@$(WITH_SERVICES); $(TOTALS) $@ $(TEST) $(RACE) -p $(JOBS) -run '$(SOME_TESTS)' $(SOME_PACKAGES)
-	@$(WITH_SERVICES); $(TOTALS) race-all $(SYSTEM) $(RACE) ./backend/amqp
+	@$(WITH_SERVICES); $(TOTALS) race-all $(SYSTEM) $(RACE) -run TestConformance ./backend/amqp
 	@$(WITH_SERVICES); $(TOTALS) race-all $(SYSTEM) $(RACE) -run TestRollingRestart ./internal/test/e2e
 endif
 

@@ -30,6 +30,9 @@ func TestDashboardAgreesWithTheStatus(t *testing.T) {
 		for _, kind := range incident.Stores() {
 			name := incident.Title() + "/" + kind.Name
 			test := func(t *testing.T) {
+				if kind.New != nil && kind.Name != "sqlite" {
+					services.Repeat(t)
+				}
 				shop := incident.BeginOn(t, kind, "SECRETcard")
 				if incident.Kind != "" {
 					shop.Problem()

@@ -11,6 +11,7 @@ permissions:
   contents: read
 
 jobs:
+  # race-all also has the repeats on other setups of the servers, which CI leaves out.
   nightly:
     uses: ./.github/workflows/ci.yml
     with:

@@ -95,6 +95,7 @@ func behindPgBouncer(t *testing.T) (b *testBundle, through string) {
 
 // The stores use all modes that work behind a pooler, and share its connections.
 func TestStoreBehindPgBouncer(t *testing.T) {
+	services.Repeat(t)
 	t.Parallel()
 	_, through := behindPgBouncer(t)
 	var pools []*pgxpool.Pool

@@ -33,6 +33,15 @@ func env(t testing.TB, name string) string {
 	return url
 }
 
+// Repeat marks a test that repeats a suite on another setup of the servers, such as behind a pooler. To keep CI short, a
+// plain `make test-system` skips it. Everything else runs it, including the nightly `make race-all`.
+func Repeat(t testing.TB) {
+	t.Helper()
+	if os.Getenv("WAYBILL_TEST_REPEATS") == "false" {
+		t.Skip("repeats on other setups of the servers run every night: run make test-system REPEATS=true")
+	}
+}
+
 func testBinary() string {
 	info, _ := debug.ReadBuildInfo() // a module's tests always have it
 	return info.Path

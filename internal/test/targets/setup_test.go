@@ -66,7 +66,7 @@ func write(t *testing.T, dir string, files map[string]string) {
 }
 
 // ofOuterRun matches the variables of the make that runs this test.
-var ofOuterRun = regexp.MustCompile(`^(MAKE\w*|MFLAGS|CI|SHORT|SETS|JOBS|LONGER|PKG|RUN|ARGS|GOFLAGS|WAYBILL_\w*)=`)
+var ofOuterRun = regexp.MustCompile(`^(MAKE\w*|MFLAGS|CI|SHORT|REPEATS|SETS|JOBS|LONGER|PKG|RUN|ARGS|GOFLAGS|WAYBILL_\w*)=`)
 
 func outputOfFailure(t *testing.T, dir, command string) string {
 	t.Helper()

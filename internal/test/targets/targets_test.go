@@ -58,6 +58,19 @@ func TestFailingRunEndsWithACommandThatRepeatsIt(t *testing.T) {
 	}
 }
 
+func TestOnlyAPlainRunOfTheSystemTestsLeavesOutTheRepeats(t *testing.T) {
+	t.Parallel()
+	dir := newRepository(t, failsIf(`os.Getenv("WAYBILL_TEST_REPEATS") != "false"`))
+	if out, err := output(t, dir, "make test-system"); err != nil {
+		t.Errorf("CI runs the repeats: %v\n%s", err, out)
+	}
+	for _, args := range []string{"race-all", "test-system REPEATS=true", "test-system PKG=./p", "test-system RUN=Bad"} {
+		if out, _ := output(t, dir, "make "+args); !strings.Contains(out, "--- FAIL: TestBad") {
+			t.Errorf("make %s leaves out the repeats:\n%s", args, out)
+		}
+	}
+}
+
 func TestSoakRunsAllPartsAndFailsIfOneDoes(t *testing.T) {
 	t.Parallel()
 	dir, parts := newRepository(t, ""), []string{"soak-race", "soak-long", "soak-random"}
