@@ -103,11 +103,13 @@ func TestCloseEndsOnlyOwnConnections(t *testing.T) {
 }
 
 func TestBackendOnSentinel(t *testing.T) {
+	services.Repeat(t)
 	t.Parallel()
 	runSuite(t, services.OwnSentinel(t).URL)
 }
 
 func TestBackendOnCluster(t *testing.T) {
+	services.Repeat(t)
 	t.Parallel()
 	runSuite(t, services.OwnRedisCluster(t).URL)
 }
