@@ -90,18 +90,37 @@ SOME_TESTS     = $(SOME_OF_STORES)|$(SOME_OF_BRIDGE)|$(SOME_OF_TOOLS)
 # A package of soak-random may hardly get any CPU until soak-long has finished, which takes hours on two cores.
 SOAK = $(TEST) -tags soak -count 1 -timeout $$((4 * $(LONGER)))h $(ARGS)
 
+# For machines that can't run the whole soak at once, soak-long, soak-random and soak-race have parts that each fit into an
+# hour on two cores. A part has the recipe of its target, and only narrows the packages with IN_PART. The part "rest" gets
+# all that no other part names, so a new package can't be left out.
+LONG_PARTS   = soak-long-e2e soak-long-releases soak-long-queues soak-long-rest
+RANDOM_PARTS = soak-random-status soak-random-bridge soak-random-rest
+RACE_PARTS   = soak-race-bridge soak-race-queues soak-race-rest
+SOAK_PARTS   = $(LONG_PARTS) $(RANDOM_PARTS) $(RACE_PARTS)
+
+IN_soak-long-e2e      = ./internal/test/e2e
+IN_soak-long-releases = ./internal/test/behaviour ./internal/test/upgrade
+IN_soak-long-queues   = ./backend%
+IN_soak-random-status = ./internal/test/truth
+IN_soak-random-bridge = ./bridge
+IN_soak-race-bridge   = ./bridge ./internal/test/e2e
+IN_soak-race-queues   = ./backend%
+
+IN_OTHERS = $(foreach part,$(filter $(@:rest=%),$(SOAK_PARTS)),$(IN_$(part)))
+IN_PART   = $(if $(filter %-rest,$@),$(filter-out $(IN_OTHERS),$(1)),$(filter $(or $(IN_$@),%),$(1)))
+
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule kafka bench-kafka lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random macos matrix services services-stop
+.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule kafka bench-kafka lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random soak-parts $(SOAK_PARTS) macos matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
-build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest macos soak-long soak-random: export GOGC ?= 400
+build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest macos soak-long soak-random $(SOAK_PARTS): export GOGC ?= 400
 
 race race-all: export GORACE = atexit_sleep_ms=0
 
-soak-long soak-random: export WAYBILL_TEST_LONGER = $(LONGER)
+soak-long soak-random $(LONG_PARTS) $(RANDOM_PARTS): export WAYBILL_TEST_LONGER = $(LONGER)
 
 help: ## list the targets
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
+	@sed -n 's/^\([a-z-]*\)[^:]*:.*## \(.*\)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 24
 
 demo: ## deliver example events, kill their Redis with messages in it, and kill a worker (BACKEND=local, ARGS=--dashboard)
 	@$(GO) run ./cmd/bridge demo --backend '$(BACKEND)' $(ARGS)
@@ -218,19 +237,23 @@ soak: ## run soak-long and soak-random side by side, and then soak-race (with PK
 	$(if $(ALL),$(MAKE) --no-print-directory soak-race &&) $$passed \
 	|| { echo 'The soak has failed. Search the output above for FAIL.' >&2; exit 1; }
 
-soak-race: ## run all tests of relays, workers and queues with the race detector, including the system tests
-	@$(MAKE) --no-print-directory race-all SETS='$(SETS)' PKG='./internal/test/e2e ./bridge $(CONCURRENT)'
+soak-parts: ## list targets that together run the same as the soak, each within an hour on two cores
+	@printf '%s\n' $(SOAK_PARTS)
 
-soak-long: RUN = $(if $(ALL),$(shell $(SELECT) long-tests),.)
-soak-long: ## run the long tests with faults
-	@$(WITH_TOOLS); $(COMPILE) -tags soak $(call PACKAGES_OF,long); \
-	$(TOTALS) $@ $(call ON_SETS,1) $(SOAK) $(call PACKAGES_OF,long,./internal/test/e2e ./internal/test/upgrade) \
-	$(if $(ALL),&& (cd $(SQLMODULE) && $(SOAK) -run . .) && (cd $(PEERS) && $(SOAK) -run . .))
+soak-race $(RACE_PARTS): ## run all tests of relays, workers and queues with the race detector, including the system tests
+	@$(MAKE) --no-print-directory race-all SETS='$(SETS)' PKG='$(call IN_PART,./internal/test/e2e ./bridge $(CONCURRENT))'
+
+soak-long $(LONG_PARTS): RUN = $(if $(ALL),$(shell $(SELECT) long-tests),.)
+soak-long $(LONG_PARTS): ## run the long tests with faults
+	@$(WITH_TOOLS); $(COMPILE) -tags soak $(call IN_PART,$(call PACKAGES_OF,long)); \
+	$(TOTALS) soak-long $(call ON_SETS,1) $(SOAK) $(call IN_PART,$(call PACKAGES_OF,long,./internal/test/e2e ./internal/test/upgrade)) \
+	$(if $(ALL),$(foreach module,$(call IN_PART,$(SQLMODULE) $(PEERS)),&& (cd $(module) && $(SOAK) -run . .)))
 
 # These tests run in simulated time, so they can make do with the CPU that soak-long leaves.
-soak-random: RUN = $(shell $(SELECT) random-tests)
-soak-random: ## run the random quick tests with all their seeds
-	@$(WITH_SERVICES); $(TOTALS) $@ nice -n 19 $(call ON_SETS,$(if $(ALL),2 3,1)) $(SOAK) -cpu 1 $(call PACKAGES_OF,random,./internal/test/truth)
+soak-random $(RANDOM_PARTS): RUN = $(shell $(SELECT) random-tests)
+soak-random $(RANDOM_PARTS): ## run the random quick tests with all their seeds
+	@$(WITH_SERVICES); $(TOTALS) soak-random nice -n 19 $(call ON_SETS,$(if $(ALL),2 3,1)) $(SOAK) -cpu 1 \
+	$(call IN_PART,$(call PACKAGES_OF,random,./internal/test/truth))
 
 # Without a package as its argument, go test prints the output at once.
 matrix: ## test other server versions and failovers; needs micromamba (RUN=Suites, RUN=Failover/sentinel)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 const failingTests = `
@@ -77,6 +79,47 @@ func TestSoakRunsAllPartsAndFailsIfOneDoes(t *testing.T) {
 	for _, failing := range parts {
 		out := outputOfFailure(t, dir, `echo 'echo ran $2; [ $2 != `+failing+` ]' >part.sh && make soak MAKE='sh part.sh'`)
 		wantRan(t, out, parts...)
+	}
+}
+
+// The commands that make prints for a target and for its parts may only differ in how they divide the packages.
+func TestPartsOfTheSoakAddUpToIt(t *testing.T) {
+	t.Parallel()
+	printed := func(args string) string {
+		out, err := output(t, "../../..", "make --no-print-directory "+args)
+		if err != nil {
+			t.Fatalf("make %s: %v\n%s", args, err, out)
+		}
+		return out
+	}
+	// runs returns each package with the command that tests it, and the commands for other modules.
+	runs := func(target string) (all []string) {
+		text := strings.ReplaceAll(printed("-n "+target), "\\\n", " ")
+		_, text, _ = strings.Cut(text, "totals.sh")
+		for i, command := range strings.Split(strings.TrimSpace(text), "&& (") {
+			words := strings.Fields(command)
+			first := slices.IndexFunc(words, func(word string) bool { return strings.HasPrefix(word, ".") && word != "." })
+			if i > 0 || first < 0 {
+				all = append(all, strings.Join(words, " "))
+				continue
+			}
+			for _, name := range slices.Compact(slices.Sorted(slices.Values(words[first:]))) {
+				all = append(all, name+" "+strings.Join(words[:first], " "))
+			}
+		}
+		return all
+	}
+	var whole, parts []string
+	for _, target := range []string{"soak-long", "soak-random", "soak-race"} {
+		whole = append(whole, runs(target)...)
+	}
+	for _, part := range strings.Fields(printed("soak-parts")) {
+		parts = append(parts, runs(part)...)
+	}
+	slices.Sort(whole)
+	slices.Sort(parts)
+	if diff := cmp.Diff(whole, parts); diff != "" || len(whole) < 20 {
+		t.Errorf("the soak has %d runs, and its parts differ (-soak +parts):\n%s", len(whole), diff)
 	}
 }
 
