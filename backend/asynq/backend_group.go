@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/backend/asynq/internal/notify"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
@@ -95,45 +96,25 @@ func (g *group) warn(ctx context.Context, message string, err error) {
 	}
 }
 
-const (
-	subscribeTimeout = 2 * time.Second
-	subscribePause   = 5 * time.Second // after a failure
-)
-
 // listen passes notifications to the consumers until ctx ends.
 func (g *group) listen(ctx context.Context) {
-	for ctx.Err() == nil {
-		g.warn(ctx, "subscribing to "+layout.EnqueuedChannel+" failed, workers only poll", g.subscribe(ctx))
-		clock.Sleep(ctx, subscribePause)
-	}
-}
-
-func (g *group) subscribe(ctx context.Context) error {
-	limited, cancel := context.WithTimeout(ctx, subscribeTimeout)
-	defer cancel()
-	subscription := g.client.Subscribe(limited, layout.EnqueuedChannel)
-	defer subscription.Close()
-	stopWatching := context.AfterFunc(ctx, func() { subscription.Close() })
-	defer stopWatching()
-	if _, err := subscription.ReceiveTimeout(limited, subscribeTimeout); err != nil {
-		return err
-	}
-	g.subscribed.Store(true)
-	defer g.subscribed.Store(false)
-	g.pollNow.Send()
-	for event := range subscription.ChannelWithSubscriptions() {
-		switch event := event.(type) {
-		case *redis.Subscription: // the client has connected again, and may have missed notifications
-			g.pollNow.Send()
-		case *redis.Message:
+	notify.Listener{
+		Subscribed: func(active bool) {
+			if g.subscribed.Store(active); active {
+				g.pollNow.Send()
+			}
+		},
+		Enqueued: func(queue string) {
 			for _, c := range g.consumers() {
-				if c.queue == event.Payload {
+				if c.queue == queue {
 					c.ready.Send()
 				}
 			}
-		}
-	}
-	return nil
+		},
+		Failed: func(err error) {
+			g.warn(ctx, "subscribing to "+layout.EnqueuedChannel+" failed, workers only poll", err)
+		},
+	}.Listen(ctx, g.client)
 }
 
 // interval returns the time until the next poll. A round is the polls that examine each queue once. It takes most of

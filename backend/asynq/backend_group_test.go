@@ -93,7 +93,7 @@ func TestIdleProcessSendsFewCommands(t *testing.T) {
 	count := func(t *testing.T, server *miniredis.Miniredis) {
 		time.Sleep(time.Minute + time.Millisecond) // a round of polls at the exact start or end would count by chance
 		var mu sync.Mutex
-		commands, total := map[string]int{}, 20 // go-redis checks its subscription every 3 s
+		commands, total := map[string]int{}, 20 // the subscription gets a ping every 3 s
 		server.Server().SetPreHook(func(_ *miniserver.Peer, command string, _ ...string) bool {
 			mu.Lock()
 			defer mu.Unlock()

@@ -3,15 +3,19 @@ package asynq_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	hibiken "github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -101,6 +105,72 @@ func TestOnlyNewServerIsNotified(t *testing.T) {
 			log.Want(t, c.fallbacks, "only polls")
 			if got := strings.Contains(b.redis.Info(t.Context(), "commandstats").Val(), "cmdstat_publish"); got != c.notified {
 				t.Errorf("the relay has notified: %t", got)
+			}
+		})
+	}
+}
+
+// movable is a client whose subscriptions go through a proxy, as if that were the primary.
+type movable struct {
+	*redis.Client
+	subscriber *redis.Client
+}
+
+func (m movable) Subscribe(ctx context.Context, channels ...string) *redis.PubSub {
+	return m.subscriber.Subscribe(ctx, channels...)
+}
+
+// withFreeze returns a client, and a function that makes its subscriptions go silent although new ones work. That happens
+// when Sentinel replaces a frozen primary, because go-redis only closes the connections in its pool.
+func withFreeze(t *testing.T, redisURL string) (client redis.UniversalClient, freeze func()) {
+	proxy, through := proxied(t, redisURL)
+	options := services.RedisOptions(t, redisURL)
+	var address atomic.Value
+	address.Store(services.RedisOptions(t, through).Addr)
+	dial := options.Dialer
+	options.Dialer = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return dial(ctx, network, address.Load().(string))
+	}
+	subscriber := redis.NewClient(options)
+	t.Cleanup(func() { subscriber.Close() })
+	return movable{connect(t, redisURL), subscriber}, func() {
+		proxy.Hold()
+		address.Store(options.Addr)
+	}
+}
+
+func TestSilentSubscriptionIsReplaced(t *testing.T) {
+	t.Parallel()
+	// Each function starts something that doesn't poll during the test, and returns how to send it work.
+	for name, start := range map[string]func(t *testing.T, client redis.UniversalClient, runs *atomic.Int64) (send func()){
+		"Backend": func(t *testing.T, client redis.UniversalClient, runs *atomic.Int64) func() {
+			b := open(t, client, asynq.Options{CheckInterval: time.Hour})
+			backendtest.Consume(t, b, "mail", 2, func(context.Context, waybill.Message) error { runs.Add(1); return nil })
+			return func() { enqueue(t, b, "mail", messages(int(runs.Load())+1, 1)) }
+		},
+		"Outbox": func(t *testing.T, client redis.UniversalClient, runs *atomic.Int64) func() {
+			b := setupOutbox(t)
+			b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = 30*time.Second, 0
+			b.open()
+			b.run(b.outbox)
+			server := b.outbox.NewServerFromRedisClient(client, b.config)
+			b.must(server.Start(b.outbox.Handler(hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { runs.Add(1); return nil }))))
+			t.Cleanup(server.Shutdown)
+			return func() { b.enqueue(hibiken.NewTask("a", nil)) }
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			services.RequireRedis(t)
+			client, freeze := withFreeze(t, services.Redis(t))
+			var runs atomic.Int64
+			send := start(t, client, &runs)
+			time.Sleep(time.Second)
+			freeze()
+			for i, wait := range []time.Duration{7 * time.Second, 200 * time.Millisecond} {
+				send()
+				if time.Sleep(wait); runs.Load() != int64(i+1) {
+					t.Fatalf("task %d hasn't run after %s", i+1, wait)
+				}
 			}
 		})
 	}

@@ -14,7 +14,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hibiken/asynq"
@@ -57,7 +56,6 @@ type feed struct {
 	slots        int
 	freeSlots    func() int
 	enqueued     clock.Signal
-	hadTasks     atomic.Bool // since the subscription was last checked
 	background   sync.WaitGroup
 
 	// Only the server's fetching goroutine uses these, until it has ended.
@@ -107,7 +105,6 @@ func (f *feed) next() (encoded string, err error) {
 		if err := f.fetch(); len(f.fetched) == 0 {
 			return "", err
 		}
-		f.hadTasks.Store(true)
 		f.unwanted = time.AfterFunc(giveBackAfter, f.giveBack)
 	}
 	task := f.fetched[0]

@@ -252,7 +252,7 @@ func TestLostNotificationsOnlyCostTime(t *testing.T) {
 		b.log.Want(b, 1, "the server only polls")
 
 		b.must(b.redis.Do(b.Context(), "ACL", "SETUSER", "default", "allchannels").Err())
-		time.Sleep(subscribePause)
+		time.Sleep(5 * time.Second)
 		b.send("default", 1)
 		b.equal("starts with the permission", 2, b.starts("default"))
 
