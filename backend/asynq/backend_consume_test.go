@@ -223,7 +223,7 @@ func TestConsumeSurvivesPanic(t *testing.T) {
 }
 
 // enqueuePlain enqueues tasks of the team. Their payloads count from 0.
-func enqueuePlain(t *testing.T, client *redis.Client, queue string, n int) {
+func enqueuePlain(t *testing.T, client redis.UniversalClient, queue string, n int) {
 	t.Helper()
 	tasks := hibiken.NewClientFromRedisClient(client)
 	for i := range n {

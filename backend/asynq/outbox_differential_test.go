@@ -29,7 +29,8 @@ import (
 )
 
 // TestRandomPrograms runs programs on plain Asynq, through the Outbox, and mixed. They must see the
-// same. docs/asynq-differences.md lists what the programs leave out.
+// same, and a lost answer or a kill must not strand more plain tasks. docs/asynq-differences.md lists what the
+// programs leave out.
 func TestRandomPrograms(t *testing.T) {
 	bubble.Slow(t)
 	t.Parallel()
@@ -53,11 +54,18 @@ type deployment struct {
 
 // compareModes runs plain Asynq in the first deployment, and the Outbox in each.
 func compareModes(t *testing.T, p *program, deployments ...deployment) {
-	want := runProgram(t, p, "plain", deployments[0])
+	want, tolerated := runProgram(t, p, "plain", deployments[0])
 	for _, d := range deployments {
 		for _, mode := range []string{"outbox", "mixed"} {
-			if diff := cmp.Diff(want, runProgram(t, p, mode, d)); diff != "" {
+			got, stranded := runProgram(t, p, mode, d)
+			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("with Outbox.NewServer: %t (-plain +%s):\n%s", d.wakes, mode, diff)
+			}
+			for fault, n := range stranded {
+				if n > tolerated[fault]*d.servers {
+					t.Errorf("with Outbox.NewServer: %t, %s: %s strands %d plain tasks, and %d in plain Asynq",
+						d.wakes, mode, fault, n, tolerated[fault])
+				}
 			}
 		}
 	}
@@ -74,6 +82,7 @@ type world struct {
 	queues     []string
 	tools      *hibiken.Inspector
 	seen       diary
+	network    *unreliable // of the running servers
 	stop       func(serverFirst bool)
 
 	mu     sync.Mutex
@@ -83,7 +92,8 @@ type world struct {
 
 type baseKey struct{}
 
-func runProgram(t *testing.T, p *program, mode string, d deployment) []string {
+// runProgram returns what the program has seen, and how many plain tasks each fault has stranded afterwards.
+func runProgram(t *testing.T, p *program, mode string, d deployment) (seen []string, stranded map[string]int) {
 	b := setupOutbox(t)
 	if d.redis == nil {
 		d.redis = b.redis
@@ -115,7 +125,24 @@ func runProgram(t *testing.T, p *program, mode string, d deployment) []string {
 		w.call(i, round.call)
 		w.settle(fmt.Sprint("round ", i, ", ", round.call))
 	}
-	return w.seen.read()
+	seen = w.seen.read()
+	afterLostAnswer := w.strand(0)
+	w.startServer()
+	return seen, map[string]int{"a lost answer": afterLostAnswer, "a kill": w.strand(untilTheEnd)}
+}
+
+// strand interrupts the first fetch from a backlog of plain tasks, and then stops the servers. It returns how many of
+// the tasks are active without a server.
+func (w *world) strand(outage time.Duration) int {
+	count := func(state string) int { return int(w.redis.LLen(w.Context(), "asynq:{"+w.queue+"}:"+state).Val()) }
+	before := count("active")
+	w.eachQueue(w.tools.PauseQueue)
+	enqueuePlain(w.T, w.redis, w.queue, 4)
+	w.network.loseNextFetch(outage)
+	w.eachQueue(w.tools.UnpauseQueue)
+	poll.Until(w.T, "the answer is lost", func() bool { return w.network.hasLost() && (outage > 0 || count("pending") == 0) })
+	w.stop(false)
+	return count("active") - before
 }
 
 func migratedPool(t *testing.T) *pgxpool.Pool {
@@ -196,8 +223,9 @@ func (w *world) startServer() {
 		cancel()
 		running.Wait()
 	}
+	w.network = &unreliable{UniversalClient: w.redis}
 	for i := range w.deployment.servers {
-		servers = append(servers, newServer(w.redis, w.config))
+		servers = append(servers, newServer(w.network, w.config))
 		w.must(servers[i].Start(handler))
 	}
 }

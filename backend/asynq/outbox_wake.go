@@ -16,7 +16,8 @@ import (
 )
 
 // NewServer replaces asynq.NewServer. The server wakes up as soon as a recorded task reaches Redis, instead of finding it
-// at its next poll, and fetches tasks for all its free slots at once. Tasks from asynq.Client still wait for the poll.
+// at its next poll, and fetches recorded tasks for all its free slots at once. Tasks from asynq.Client still wait for the
+// poll, and are fetched one at a time, so a crash puts no more of them at risk than it does with asynq.NewServer.
 //
 // It is Asynq's own server in every other way, so you still have to pass it [Outbox.Handler] or [Outbox.HandlerFor]. It
 // needs one more connection to Redis. If you build with a version of Asynq that fetches tasks in a way that Waybill doesn't

@@ -60,7 +60,7 @@ func (c *completions) started(task layout.FedTask, slots int) {
 	if c.isCopy == nil || len(c.isCopy) > 10*slots {
 		c.isCopy = map[string]bool{}
 	}
-	c.isCopy[task.ID] = task.IsCopy
+	c.isCopy[task.ID] = task.HasRow
 }
 
 // add returns how many copies are now waiting, or 0 if the task isn't known to be one.

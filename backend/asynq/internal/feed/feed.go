@@ -1,4 +1,4 @@
-// Package feed makes Asynq's own server wake up for new tasks, and fetch them in groups.
+// Package feed makes Asynq's own server wake up for new tasks, and fetch recorded ones in groups.
 //
 // Asynq's server fetches one task per round trip, and sleeps for about a second whenever its queues are empty. It has no
 // hook to change either, but it accepts any Redis client. So it gets a client that answers two of its scripts itself, and
@@ -6,7 +6,8 @@
 //
 // This file hands tasks to the server, queues.go decides where they come from, listen.go ends the sleep, and complete.go
 // removes finished tasks from Redis. Only free slots get a task. Fetching ahead would be faster, but after a kill, the tasks
-// that were fetched and not started take much longer to come back than those that were running.
+// that were fetched and not started take much longer to come back than those that were running. A plain task may not come
+// back at all, so layout.Feeder fetches those one at a time, as Asynq does.
 package feed
 
 import (
@@ -128,15 +129,14 @@ func (f *feed) fetch() error {
 			return nil
 		}
 		q.marked.Store(false) // before the request, so that no notification is missed
-		ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
-		tasks, more, err := q.feeder.Fetch(ctx, q.completions.take(), wanted)
-		cancel()
+		// As in Asynq, only the client's own timeouts apply. A shorter one could strand a large task.
+		tasks, more, err := q.feeder.Fetch(context.Background(), q.completions.take(), wanted)
 		if err != nil {
 			f.pollAt = clock.Earliest(f.pollAt, time.Now().Add(errorPause))
 			return err
 		}
 		f.fetched, f.from = tasks, q
-		if more { // a fetch has a limited size, which must not cost the queue its share
+		if more { // a fetch ends at its size limit or before a plain task, which must not cost the queue its share
 			q.drawn += max(0, wanted-len(tasks))
 		}
 		if more || len(tasks) >= free { // tasks compete for the slots, so those without a notification need their chance

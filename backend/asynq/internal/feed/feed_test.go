@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -35,6 +36,7 @@ type testBundle struct {
 	fetches atomic.Int64
 	// afterFetch can delay or lose the answer to the n-th fetch.
 	afterFetch func(n int64) error
+	fetchTime  time.Duration
 
 	mu      sync.Mutex
 	started []string // types
@@ -78,16 +80,17 @@ type watched struct {
 }
 
 func (w watched) EvalSha(ctx context.Context, hash string, keys []string, args ...any) *redis.Cmd {
-	return w.watch(keys, w.Client.EvalSha(ctx, hash, keys, args...))
+	return w.watch(ctx, keys, w.Client.EvalSha(ctx, hash, keys, args...))
 }
 
 func (w watched) Eval(ctx context.Context, script string, keys []string, args ...any) *redis.Cmd {
-	return w.watch(keys, w.Client.Eval(ctx, script, keys, args...))
+	return w.watch(ctx, keys, w.Client.Eval(ctx, script, keys, args...))
 }
 
-func (w watched) watch(keys []string, answer *redis.Cmd) *redis.Cmd {
+func (w watched) watch(ctx context.Context, keys []string, answer *redis.Cmd) *redis.Cmd {
 	if answer.Err() == nil && strings.Contains(fmt.Sprint(keys), ":paused") {
-		answer.SetErr(w.b.afterFetch(w.b.fetches.Add(1)))
+		clock.Sleep(ctx, w.b.fetchTime)
+		answer.SetErr(errors.Join(ctx.Err(), w.b.afterFetch(w.b.fetches.Add(1))))
 	}
 	return answer
 }
@@ -117,13 +120,11 @@ func (b *testBundle) starts(kind string) int {
 }
 
 // enqueue adds plain tasks whose type is the queue.
-func (b *testBundle) enqueue(queue string, n int, opts ...asynq.Option) (ids []string) {
+func (b *testBundle) enqueue(queue string, n int, opts ...asynq.Option) {
 	for range n {
-		info, err := asynq.NewClientFromRedisClient(b.redis).Enqueue(asynq.NewTask(queue, nil, opts...), asynq.Queue(queue))
+		_, err := asynq.NewClientFromRedisClient(b.redis).Enqueue(asynq.NewTask(queue, nil, opts...), asynq.Queue(queue))
 		b.must(err)
-		ids = append(ids, info.ID)
 	}
-	return ids
 }
 
 // send adds copies as a relay does.
@@ -266,7 +267,8 @@ func TestLostNotificationsOnlyCostTime(t *testing.T) {
 func TestLostAnswerLosesNoTask(t *testing.T) {
 	run(t, func(b *testBundle) {
 		b.afterFetch = func(n int64) error { return map[int64]error{1: errors.New("lost")}[n] }
-		b.enqueue("default", 12)
+		b.enqueue("default", 1)
+		b.send("default", 11)
 		b.serve()
 		time.Sleep(errorPause)
 		b.equal("starts", 10, b.starts("default"))
@@ -292,7 +294,10 @@ func TestStopDuringAFetchGivesTasksBack(t *testing.T) {
 					time.Sleep(time.Second)
 					return c.answer
 				}
-				ids := b.enqueue("default", 12)
+				b.enqueue("default", 1)
+				b.send("default", 11)
+				ids := b.redis.LRange(b.Context(), "asynq:{default}:pending", 0, -1).Val()
+				slices.Reverse(ids)
 				close(b.finish)
 				c.stop(b.serve())
 				ran := b.starts("default")
@@ -318,5 +323,57 @@ func TestIdleServerOnlyPolls(t *testing.T) {
 		if server.Shutdown(); time.Since(began) > 1500*time.Millisecond {
 			b.Errorf("the shutdown took %s, which is longer than one sleep", time.Since(began))
 		}
+	})
+}
+
+// These have no row that would bring them back after a kill, so the server has to get each of them at once.
+func TestOnlyTheFirstTaskOfAFetchCanLackARow(t *testing.T) {
+	run(t, func(b *testBundle) {
+		b.send("default", 2)
+		tasks, err := b.tools.ListPendingTasks("default")
+		b.must(err)
+		for _, task := range tasks { // as in an archive, where a copy can outlast its row
+			b.must(b.tools.ArchiveTask("default", task.ID))
+			b.must(b.redis.HDel(b.Context(), "asynq:{default}:t:"+task.ID, "pending_since").Err())
+		}
+		b.send("default", 2)
+		b.enqueue("default", 2)
+		b.send("default", 3)
+		_, err = b.tools.RunAllArchivedTasks("default")
+		b.must(err)
+		var active []int64
+		b.afterFetch = func(int64) error {
+			active = append(active, b.redis.LLen(b.Context(), "asynq:{default}:active").Val())
+			return nil
+		}
+		b.serve().Stop()
+		b.equal("active tasks after each fetch", []int64{2, 3, 7, 8, 9}, slices.Compact(active))
+	})
+}
+
+// A queue of plain tasks uses one slot with each fetch, so it keeps nearly all the free slots that it has won.
+func TestBacklogOfPlainTasksDoesNotDelayOtherQueues(t *testing.T) {
+	t.Parallel()
+	qs := newQueues(nil, asynq.Config{Queues: map[string]int{"backlog": 1, "other": 1}})
+	qs.mark("backlog")
+	for range 200 { // with equal weights, a chance of one in 10^50 that the other queue never comes
+		q, slots := qs.choose(1000)
+		if q.Name() == "other" {
+			return
+		}
+		q.drawn += slots - 1
+		qs.markAll()
+	}
+	t.Error("the other queue has waited for 200 fetches")
+}
+
+// Asynq's server only has the timeouts of its client, which a team may have raised for large payloads.
+func TestSlowFetchHasTheTimeoutOfTheClient(t *testing.T) {
+	run(t, func(b *testBundle) {
+		b.fetchTime = 2 * requestTimeout
+		b.enqueue("default", 1)
+		b.serve()
+		time.Sleep(b.fetchTime)
+		b.equal("starts", 1, b.starts("default"))
 	})
 }

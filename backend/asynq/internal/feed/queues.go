@@ -74,13 +74,14 @@ func (qs queues) mark(name string) bool {
 //
 // Asynq draws a queue for each task, with the priorities as weights. One draw for a whole group would sometimes give every
 // slot to the least important queue. So each slot still gets its own draw, and a queue fetches for all that it has won.
+// Another draw decides which of the winners goes first. It can't be the one with the most slots, because a queue of plain
+// tasks only uses one with each fetch, and would keep its lead.
 func (qs queues) choose(free int) (chosen *queue, slots int) {
 	var marked []*queue
-	weights, drawn := 0, 0
+	drawn := 0
 	for _, q := range slices.Backward(qs.all) { // against the order of mark, which may be running
 		if q.marked.Load() {
 			marked = append(marked, q)
-			weights += q.priority
 			drawn += q.drawn
 		}
 	}
@@ -91,16 +92,21 @@ func (qs queues) choose(free int) (chosen *queue, slots int) {
 		return marked[len(marked)-1], free
 	}
 	for range free - drawn {
-		draw(marked, rand.N(weights)).drawn++
+		draw(marked).drawn++
 	}
-	chosen = slices.MaxFunc(marked, func(a, b *queue) int { return cmp.Compare(a.drawn, b.drawn) })
+	chosen = draw(slices.DeleteFunc(marked, func(q *queue) bool { return q.drawn == 0 }))
 	slots = min(chosen.drawn, free)
 	chosen.drawn -= slots
 	return chosen, slots
 }
 
-// draw returns the queue that holds a ticket, if each has as many tickets as its priority.
-func draw(from []*queue, ticket int) *queue {
+// draw returns a random queue, with the priorities as weights.
+func draw(from []*queue) *queue {
+	tickets := 0
+	for _, q := range from {
+		tickets += q.priority
+	}
+	ticket := rand.N(tickets)
 	for ticket >= from[0].priority {
 		ticket -= from[0].priority
 		from = from[1:]

@@ -97,6 +97,7 @@ func fetchLikeServer(b *testBundle) {
 	b.sendMessages("1", "2", "3")
 	feeder := b.queue.NewFeeder()
 	b.feed(feeder, 1)
+	b.must(b.redis.HSet(b.ctx, b.queue.taskKey("1"), sentField, 1).Err()) // a Feeder only completes copies
 	rest := b.feed(feeder, 1, "1")
 	b.equal("the keys during a run, with a Feeder", running, b.dump())
 	b.must(feeder.GiveBack(b.ctx, rest))

@@ -15,6 +15,12 @@ import (
 // Unlike a lane's messages, plain tasks have no row that would make a lost or repeated one harmless, and go-redis repeats
 // a request whose answer is lost. So each fetch leaves a receipt with its number and its ids. A fetch that repeats the
 // number gets the same tasks again, and a task can only be given back while it is on the receipt.
+//
+// No receipt helps after a kill or a long outage. Asynq then counts a failed attempt for each task that was fetched, even
+// if it never started. So only the first task of a fetch can be one without a row. The server gets that task at once, and
+// never has more of them at risk than with its own script. The other tasks are copies that have a pending_since. Asynq's
+// tools don't set that field, so it rules out the copies that an operator has run again, whose rows have finished or
+// are gone.
 type Feeder struct {
 	queue    Queue
 	receipt  string
@@ -32,8 +38,8 @@ func (q Queue) NewFeeder() *Feeder {
 type FedTask struct {
 	ID      string
 	Encoded string // as Asynq's own script returns it
-	IsCopy  bool
-	place   int // on the receipt, from 1
+	HasRow  bool   // it is known to be the copy of an unfinished row
+	place   int    // on the receipt, from 1
 }
 
 // feedBytes ends a fetch early, so that large payloads don't add up to a timeout.
@@ -58,7 +64,7 @@ func (f *Feeder) Fetch(ctx context.Context, completed []string, wanted int) (tas
 	}
 	for i, values := range slices.Collect(slices.Chunk(answer[1:], 3)) {
 		if values[1] != "" { // otherwise Redis has evicted the task, or it is no longer active
-			tasks = append(tasks, FedTask{ID: values[0], Encoded: values[1], IsCopy: values[2] != "", place: i + 1})
+			tasks = append(tasks, FedTask{ID: values[0], Encoded: values[1], HasRow: values[2] != "", place: i + 1})
 		}
 	}
 	return tasks, answer[0] != "0", nil
@@ -76,7 +82,8 @@ func (f *Feeder) GiveBack(ctx context.Context, rest []FedTask) (err error) {
 	return err
 }
 
-// Complete deletes active tasks that have neither Unique nor a Retention, and counts them as processed.
+// Complete deletes active copies that have neither Unique nor a Retention, and counts them as processed. It leaves a plain
+// task that has taken over the id, as can happen before a request is repeated.
 func (q Queue) Complete(ctx context.Context, ids []string) error {
 	keys, args := q.completion(ids)
 	return completeScript.Run(ctx, q.client, keys, args...).Err()
@@ -95,7 +102,7 @@ var completeLua = `
 local active, lease, total, today = unpack(KEYS)
 local prefix, processed = ARGV[1], 0
 for i = 3, 2 + tonumber(ARGV[2]) do
-	if redis.call("LREM", active, -1, ARGV[i]) == 1 then
+	if redis.call("HEXISTS", prefix .. ARGV[i], "` + sentField + `") == 1 and redis.call("LREM", active, -1, ARGV[i]) == 1 then
 		redis.call("ZREM", lease, ARGV[i])
 		processed = processed + redis.call("DEL", prefix .. ARGV[i])
 	end
@@ -110,7 +117,7 @@ end
 
 var completeScript = redis.NewScript(completeLua + `return processed`)
 
-// feedScript returns how many more tasks are ready, and then the id, the encoding and sentField of each fetched task.
+// feedScript returns how many more tasks are ready, and then the id, the encoding and HasRow of each fetched task.
 // The receipt expires with the first lease, which is well before Asynq gives those tasks to another server.
 var feedScript = redis.NewScript(completeLua + `
 local pending, paused, receipt = unpack(KEYS, 5)
@@ -118,13 +125,13 @@ local number, backFrom, wanted, room, expiry, receiptLasts = unpack(ARGV, #ARGV 
 local last = tonumber(redis.call("LINDEX", receipt, 0) or 0)
 local answer = {"0"}
 local function add(id, isActive)
-	local fields = isActive and redis.call("HMGET", prefix .. id, "msg", "` + sentField + `") or {}
+	local fields = isActive and redis.call("HMGET", prefix .. id, "msg", "` + sentField + `", "pending_since") or {}
 	if fields[1] then
 		redis.call("ZADD", lease, expiry, id)
 	end
 	table.insert(answer, id)
 	table.insert(answer, fields[1] or "")
-	table.insert(answer, fields[2] or "")
+	table.insert(answer, fields[2] and fields[3] or "")
 	return fields[1]
 end
 
@@ -153,6 +160,12 @@ if ready == 0 or wanted == "0" or redis.call("EXISTS", paused) == 1 then
 	return answer
 end
 while #ids < math.min(ready, tonumber(wanted)) and bytes < tonumber(room) do
+	if #ids > 0 then
+		local fields = redis.call("HMGET", prefix .. redis.call("LINDEX", pending, -1), "` + sentField + `", "pending_since")
+		if not (fields[1] and fields[2]) then
+			break
+		end
+	end
 	local id = redis.call("RPOPLPUSH", pending, active)
 	table.insert(ids, id)
 	local task = add(id, true)

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hibiken/asynq"
-
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
@@ -50,14 +48,32 @@ func TestFeederSkipsEvictedTasksAndLimitsItsBytes(t *testing.T) {
 		b := setup(t)
 		b.enqueue("a", "evicted")
 		b.must(b.redis.Del(b.ctx, b.queue.taskKey("evicted")).Err())
-		for range 3 {
-			_, err := b.client.Enqueue(asynq.NewTask("a", make([]byte, feedBytes/2)), asynq.Queue(b.name))
+		for _, id := range []string{"1", "2", "3"} {
+			c, err := b.queue.NewEncoder().Encode(defaultKind("a"), id, make([]byte, feedBytes/2), nil)
 			b.must(err)
+			b.must(b.send(b.queue.AsCopy(c, CopyOptions{})))
 		}
 		tasks, more, err := b.queue.NewFeeder().Fetch(b.ctx, nil, 10)
 		b.must(err)
 		active, err := b.queue.Count(b.ctx, Active)
 		b.must(err)
 		b.equal("fetched, active, more", []any{2, 2, true}, []any{len(tasks), active, more})
+	})
+}
+
+// go-redis repeats a request whose answer is lost, and a client can have used the id of the deleted copy by then.
+func TestRepeatedCompletionLeavesAPlainTask(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t)
+		b.must(b.send(b.copyOf("a", "1", "1", CopyOptions{})))
+		feeder := b.queue.NewFeeder()
+		b.feed(feeder, 1)
+		b.feed(feeder, 1, "1")
+		b.enqueue("a", "1")
+		b.equal("tasks of the second server", 1, len(b.feed(b.queue.NewFeeder(), 1)))
+		want := b.dump()
+		b.feed(feeder, 1, "1")
+		b.equal("the keys", want, b.dump())
 	})
 }
