@@ -45,6 +45,7 @@ func (o *Outbox) run(ctx context.Context) error {
 	}
 	launch.Process{Store: o.store, Logger: o.log}.AwaitGrants(ctx)
 	group, ctx := errgroup.WithContext(tracing.Detach(ctx))
+	context.AfterFunc(ctx, o.stopAccepting) // Run itself only ends after the running tasks
 	group.Go(func() error { return o.startServers(ctx, group, newSender(o.redis, o.store, others)) })
 	group.Go(func() error {
 		o.followPrunes(ctx)
@@ -127,6 +128,7 @@ func (o *Outbox) Close() error {
 	if o.ended.Swap(true) {
 		return nil
 	}
+	o.stopAccepting()
 	handlers.remove(o)
 	return o.redis.Close()
 }

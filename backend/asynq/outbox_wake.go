@@ -21,7 +21,8 @@ import (
 //
 // It is Asynq's own server in every other way, so you still have to pass it [Outbox.Handler] or [Outbox.HandlerFor]. It
 // needs one more connection to Redis. If you build with a version of Asynq that fetches tasks in a way that Waybill doesn't
-// know, NewServer logs a warning and returns a server that only polls.
+// know, NewServer logs a warning and returns a server that only polls. The server also goes back to polling once the
+// context of [Outbox.Run] has ended.
 func (o *Outbox) NewServer(redis asynq.RedisConnOpt, config asynq.Config) *asynq.Server {
 	return o.newServer(redis, config, layout.VerifyServer())
 }
@@ -49,7 +50,7 @@ func (o *Outbox) newServer(connection asynq.RedisConnOpt, config asynq.Config, u
 	for _, queue := range queuesOf(config) {
 		o.woken.Store(queue, true)
 	}
-	return feed.NewServer(client, config, o.log)
+	return feed.NewServer(o.accepting, client, config, o.log)
 }
 
 // wakes reports whether this process has a server from NewServer for the queue.

@@ -184,3 +184,28 @@ func TestNewServerDrainsPlainTasksAsFast(t *testing.T) {
 		})
 	}
 }
+
+// Such a server can only release a recorded task, which makes the relay of another process send it again.
+func TestNewServerOnlyPollsAfterRun(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		compareServers(t, "released tasks", func(c *contestant) int {
+			c.config.TaskCheckInterval = 20 * time.Second // no poll comes within the first 10 s
+			defer c.serve(c.network)()
+			time.Sleep(time.Second)
+			c.stopRun()
+
+			c.outbox = c.outboxOn(c.store, c.config)
+			c.outbox.Handler(c.mux)
+			c.outbox.NewServerFromRedisClient(c.redis, c.config) // makes the relay notify
+			defer c.run(c.outbox)()
+			c.enqueue(hibiken.NewTask("recorded", nil))
+			time.Sleep(3 * time.Second)
+			if taken := int(c.taken.Load()); taken > 0 || pending(c, c.redis, c.queue) == 1 {
+				return taken
+			}
+			c.Fatal("the task hasn't reached Redis")
+			return 0
+		})
+	})
+}

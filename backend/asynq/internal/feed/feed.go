@@ -33,9 +33,12 @@ const (
 )
 
 // NewServer returns a server that closes the client at the end of its Shutdown. Call layout.VerifyServer first.
-func NewServer(client redis.UniversalClient, config asynq.Config, log *slog.Logger) *asynq.Server {
+//
+// Once eager has ended, the server only polls, and fetches one task at a time, as Asynq's own does. That is for a process
+// that no longer runs recorded tasks. It releases them, so a relay would send them again and wake it again, without end.
+func NewServer(eager context.Context, client redis.UniversalClient, config asynq.Config, log *slog.Logger) *asynq.Server {
 	f := &feed{
-		UniversalClient: client, log: quiet.Logger(log), queues: newQueues(client, config),
+		UniversalClient: client, eager: eager, log: quiet.Logger(log), queues: newQueues(client, config),
 		pollInterval: config.TaskCheckInterval, enqueued: clock.NewSignal(), fetching: make(chan struct{}, 1),
 	}
 	if f.pollInterval <= 0 {
@@ -51,6 +54,7 @@ func NewServer(client redis.UniversalClient, config asynq.Config, log *slog.Logg
 // feed is the server's Redis client.
 type feed struct {
 	redis.UniversalClient
+	eager        context.Context
 	log          *slog.Logger
 	queues       queues
 	pollInterval time.Duration
@@ -123,7 +127,10 @@ func (f *feed) fetch() error {
 		f.poll()
 	}
 	for len(f.fetched) == 0 {
-		free := f.freeSlots() + 1 // the server takes a slot before it asks
+		free := 1 // the server takes a slot before it asks
+		if f.eager.Err() == nil {
+			free += f.freeSlots()
+		}
 		q, wanted := f.queues.choose(free)
 		if q == nil {
 			return nil

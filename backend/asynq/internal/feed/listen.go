@@ -12,7 +12,7 @@ func (f *feed) startListening() {
 	if f.stopListening != nil {
 		return
 	}
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(f.eager)
 	f.stopListening = stop
 	listener := notify.Listener{
 		Subscribed: func(active bool) {
