@@ -147,13 +147,18 @@ func (c *contestant) fill(backlog string) {
 // Asynq archives a task without retries if it was fetched and its lease expires, even if it never started.
 func TestNewServerStrandsNoMorePlainTasks(t *testing.T) {
 	t.Parallel()
-	for name, outage := range map[string]time.Duration{"a lost answer": 0, "35 s without a network": 35 * time.Second, "a kill": untilTheEnd} {
+	for name, outage := range map[string]time.Duration{"a lost answer": 0, "a long outage": time.Second, "a kill": untilTheEnd} {
 		bubble.Run(t, name, func(t *testing.T) {
 			compareServers(t, "plain tasks that never ran", func(c *contestant) int {
 				c.fill("prrpprpp")
 				c.network.loseNextFetch(outage)
 				shutdown := c.serve(c.network)
 				poll.Until(c, "the answer is lost", c.network.hasLost)
+				if outage > 0 { // Redis expires keys by the wall clock
+					for _, receipt := range c.redis.Keys(t.Context(), "*:waybill:fetch:*").Val() {
+						c.must(c.redis.Del(t.Context(), receipt).Err())
+					}
+				}
 				if outage == untilTheEnd {
 					shutdown()
 					shutdown = c.serve(c.redis)
@@ -174,8 +179,8 @@ func TestNewServerDrainsPlainTasksAsFast(t *testing.T) {
 			compareServers(t, "the time until the last plain task runs", func(c *contestant) time.Duration {
 				c.fill(backlog)
 				c.network.roundTrip = 10 * time.Millisecond
-				began := time.Now()
 				defer c.serve(c.network)()
+				began := time.Now()
 				for bubble.Tick(); int(c.plain.Load()) < strings.Count(backlog, "p") && time.Since(began) < time.Minute; {
 					time.Sleep(c.network.roundTrip)
 				}
