@@ -150,7 +150,7 @@ func TestNewServerStrandsNoMorePlainTasks(t *testing.T) {
 	for name, outage := range map[string]time.Duration{"a lost answer": 0, "a long outage": time.Second, "a kill": untilTheEnd} {
 		bubble.Run(t, name, func(t *testing.T) {
 			compareServers(t, "plain tasks that never ran", func(c *contestant) int {
-				c.fill("prrpprpp")
+				c.fill("pprrprpp")
 				c.network.loseNextFetch(outage)
 				shutdown := c.serve(c.network)
 				poll.Until(c, "the answer is lost", c.network.hasLost)

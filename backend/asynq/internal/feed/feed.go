@@ -110,12 +110,16 @@ func (f *feed) next() (encoded string, err error) {
 		if err := f.fetch(); len(f.fetched) == 0 {
 			return "", err
 		}
-		f.unwanted = time.AfterFunc(giveBackAfter, f.giveBack)
+		if len(f.fetched) > 1 {
+			f.unwanted = time.AfterFunc(giveBackAfter, f.giveBack)
+		}
 	}
 	task := f.fetched[0]
 	if f.fetched = f.fetched[1:]; len(f.fetched) == 0 {
 		f.fetched = nil
-		f.unwanted.Stop()
+		if f.unwanted != nil {
+			f.unwanted.Stop()
+		}
 	}
 	f.from.completions.started(task, f.slots)
 	return task.Encoded, nil
@@ -143,7 +147,7 @@ func (f *feed) fetch() error {
 			return err
 		}
 		f.fetched, f.from = tasks, q
-		if more { // a fetch ends at its size limit or before a plain task, which must not cost the queue its share
+		if more { // the size limit or a plain task can end a fetch early, which must not cost the queue its share
 			q.drawn += max(0, wanted-len(tasks))
 		}
 		if more || len(tasks) >= free { // tasks compete for the slots, so those without a notification need their chance

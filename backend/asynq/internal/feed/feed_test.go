@@ -267,8 +267,7 @@ func TestLostNotificationsOnlyCostTime(t *testing.T) {
 func TestLostAnswerLosesNoTask(t *testing.T) {
 	run(t, func(b *testBundle) {
 		b.afterFetch = func(n int64) error { return map[int64]error{1: errors.New("lost")}[n] }
-		b.enqueue("default", 1)
-		b.send("default", 11)
+		b.send("default", 12)
 		b.serve()
 		time.Sleep(errorPause)
 		b.equal("starts", 10, b.starts("default"))
@@ -294,8 +293,7 @@ func TestStopDuringAFetchGivesTasksBack(t *testing.T) {
 					time.Sleep(time.Second)
 					return c.answer
 				}
-				b.enqueue("default", 1)
-				b.send("default", 11)
+				b.send("default", 12)
 				ids := b.redis.LRange(b.Context(), "asynq:{default}:pending", 0, -1).Val()
 				slices.Reverse(ids)
 				close(b.finish)
@@ -327,7 +325,7 @@ func TestIdleServerOnlyPolls(t *testing.T) {
 }
 
 // These have no row that would bring them back after a kill, so the server has to get each of them at once.
-func TestOnlyTheFirstTaskOfAFetchCanLackARow(t *testing.T) {
+func TestTasksWithoutARowAreFetchedAlone(t *testing.T) {
 	run(t, func(b *testBundle) {
 		b.send("default", 2)
 		tasks, err := b.tools.ListPendingTasks("default")
@@ -347,7 +345,7 @@ func TestOnlyTheFirstTaskOfAFetchCanLackARow(t *testing.T) {
 			return nil
 		}
 		b.serve().Stop()
-		b.equal("active tasks after each fetch", []int64{2, 3, 7, 8, 9}, slices.Compact(active))
+		b.equal("active tasks after each fetch", []int64{2, 3, 4, 7, 8, 9}, slices.Compact(active))
 	})
 }
 

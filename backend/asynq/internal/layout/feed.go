@@ -17,10 +17,9 @@ import (
 // number gets the same tasks again, and a task can only be given back while it is on the receipt.
 //
 // No receipt helps after a kill or a long outage. Asynq then counts a failed attempt for each task that was fetched, even
-// if it never started. So only the first task of a fetch can be one without a row. The server gets that task at once, and
-// never has more of them at risk than with its own script. The other tasks are copies that have a pending_since. Asynq's
-// tools don't set that field, so it rules out the copies that an operator has run again, whose rows have finished or
-// are gone.
+// if it never started. So a task without a row is fetched alone, and a server never has more of them at risk than with its
+// own script. Only copies that have a pending_since are fetched together. Asynq's tools don't set that field, so it rules
+// out the copies that an operator has run again, whose rows have finished or are gone.
 type Feeder struct {
 	queue    Queue
 	receipt  string
@@ -45,14 +44,12 @@ type FedTask struct {
 // feedBytes ends a fetch early, so that large payloads don't add up to a timeout.
 const feedBytes = 1 << 20
 
-// Fetch completes tasks as Queue.Complete does, and then fetches up to wanted tasks. It reports whether more are ready.
+// Fetch completes tasks as Queue.Complete does, and then fetches up to wanted tasks. It reports whether more may be ready.
 // After an error, the next call returns the tasks of the failed one, however many it wants.
 func (f *Feeder) Fetch(ctx context.Context, completed []string, wanted int) (tasks []FedTask, more bool, err error) {
 	q := f.queue
-	keys, args := q.completion(completed)
-	keys = append(keys, q.stateKey(Pending), q.pausedKey(), f.receipt)
-	args = append(args, f.answered+1, f.backFrom, min(wanted, fetchSize), feedBytes,
-		time.Now().Add(taskLease).Unix(), int(taskLease.Seconds()))
+	keys, args := q.completion(completed, []string{q.stateKey(Pending), q.pausedKey(), f.receipt},
+		f.answered+1, f.backFrom, min(wanted, fetchSize), time.Now().Add(taskLease).Unix())
 	answer, err := feedScript.Run(ctx, q.client, keys, args...).StringSlice()
 	err = checkAnswer(err, len(answer)%3 == 1)
 	if f.failed = err != nil; f.failed {
@@ -85,29 +82,34 @@ func (f *Feeder) GiveBack(ctx context.Context, rest []FedTask) (err error) {
 // Complete deletes active copies that have neither Unique nor a Retention, and counts them as processed. It leaves a plain
 // task that has taken over the id, as can happen before a request is repeated.
 func (q Queue) Complete(ctx context.Context, ids []string) error {
-	keys, args := q.completion(ids)
+	keys, args := q.completion(ids, nil)
 	return completeScript.Run(ctx, q.client, keys, args...).Err()
 }
 
-// completion returns the keys and arguments of completeLua.
-func (q Queue) completion(ids []string) (keys []string, args []any) {
+// completion returns the keys and arguments of a script that begins with completeLua.
+func (q Queue) completion(ids []string, ownKeys []string, ownArgs ...any) (keys []string, args []any) {
+	keys = append([]string{q.stateKey(Active), q.leaseKey()}, ownKeys...)
+	if len(ids) > 0 {
+		keys = append(keys, q.processedKey(), q.processedOnKey(time.Now()))
+	}
 	args = []any{q.taskPrefix(), len(ids)}
 	for _, id := range ids {
 		args = append(args, id)
 	}
-	return []string{q.stateKey(Active), q.leaseKey(), q.processedKey(), q.processedOnKey(time.Now())}, args
+	return keys, append(args, ownArgs...)
 }
 
 var completeLua = `
-local active, lease, total, today = unpack(KEYS)
-local prefix, processed = ARGV[1], 0
+local active, lease, prefix, processed = KEYS[1], KEYS[2], ARGV[1], 0
 for i = 3, 2 + tonumber(ARGV[2]) do
-	if redis.call("HEXISTS", prefix .. ARGV[i], "` + sentField + `") == 1 and redis.call("LREM", active, -1, ARGV[i]) == 1 then
-		redis.call("ZREM", lease, ARGV[i])
-		processed = processed + redis.call("DEL", prefix .. ARGV[i])
+	local id = ARGV[i]
+	if redis.call("HEXISTS", prefix .. id, "` + sentField + `") == 1 and redis.call("LREM", active, "-1", id) == 1 then
+		redis.call("ZREM", lease, id)
+		processed = processed + redis.call("DEL", prefix .. id)
 	end
 end
 if processed > 0 then
+	local total, today = unpack(KEYS, #KEYS - 1)
 	redis.call("INCRBY", total, processed)
 	if redis.call("INCRBY", today, processed) == processed then
 		redis.call("EXPIRE", today, ` + strconv.Itoa(int(counterLasts.Seconds())) + `)
@@ -117,36 +119,34 @@ end
 
 var completeScript = redis.NewScript(completeLua + `return processed`)
 
-// feedScript returns how many more tasks are ready, and then the id, the encoding and HasRow of each fetched task.
-// The receipt expires with the first lease, which is well before Asynq gives those tasks to another server.
+// feedScript returns "0" if the queue has no more tasks, and then the id, the encoding and HasRow of each fetched task.
+// A backlog of plain tasks costs a call for each task, so that path only has one command more than Asynq's own script.
+//
+// The receipt is the number of a fetch, a space, and its ids in JSON. It expires with the first lease, which is well before
+// Asynq gives those tasks to another server.
 var feedScript = redis.NewScript(completeLua + `
-local pending, paused, receipt = unpack(KEYS, 5)
-local number, backFrom, wanted, room, expiry, receiptLasts = unpack(ARGV, #ARGV - 5)
-local last = tonumber(redis.call("LINDEX", receipt, 0) or 0)
-local answer = {"0"}
-local function add(id, isActive)
-	local fields = isActive and redis.call("HMGET", prefix .. id, "msg", "` + sentField + `", "pending_since") or {}
-	if fields[1] then
-		redis.call("ZADD", lease, expiry, id)
-	end
-	table.insert(answer, id)
-	table.insert(answer, fields[1] or "")
-	table.insert(answer, fields[2] and fields[3] or "")
-	return fields[1]
-end
+local pending, pausedKey, receiptKey = KEYS[3], KEYS[4], KEYS[5]
+local number, backFrom, wanted, expiry = unpack(ARGV, #ARGV - 3)
+local state = redis.call("MGET", pausedKey, receiptKey)
+local last, lastIDs = string.match(state[2] or "0 []", "^(%d+) (.*)")
+local answer = {"1"}
 
-if last >= tonumber(number) then
-	for _, id in ipairs(redis.call("LRANGE", receipt, 1, -1)) do
-		add(id, redis.call("ZSCORE", lease, id))
+if tonumber(last) >= tonumber(number) then
+	for _, id in ipairs(cjson.decode(lastIDs)) do
+		local task = redis.call("ZSCORE", lease, id) and redis.call("HGET", prefix .. id, "msg")
+		if task then
+			redis.call("ZADD", lease, expiry, id)
+		end
+		local n = #answer
+		answer[n + 1], answer[n + 2], answer[n + 3] = id, task or "", ""
 	end
-	answer[1] = "1"
 	return answer
 end
 
-if backFrom ~= "0" and last == tonumber(number) - 1 then
-	local ids = redis.call("LRANGE", receipt, backFrom, -1)
-	redis.call("LTRIM", receipt, 0, tonumber(backFrom) - 1)
-	for i = #ids, 1, -1 do
+if backFrom ~= "0" and tonumber(last) == tonumber(number) - 1 then
+	local ids = cjson.decode(lastIDs)
+	redis.call("SET", receiptKey, last .. " []", "EX", "` + receiptSeconds + `")
+	for i = #ids, tonumber(backFrom), -1 do
 		if redis.call("LREM", active, 1, ids[i]) == 1 then
 			redis.call("ZREM", lease, ids[i])
 			redis.call("RPUSH", pending, ids[i])
@@ -155,30 +155,38 @@ if backFrom ~= "0" and last == tonumber(number) - 1 then
 	end
 end
 
-local ready, ids, bytes = redis.call("LLEN", pending), {}, 0
-if ready == 0 or wanted == "0" or redis.call("EXISTS", paused) == 1 then
-	return answer
+local id = wanted ~= "0" and not state[1] and redis.call("RPOPLPUSH", pending, active)
+if not id then
+	return {"0"}
 end
-while #ids < math.min(ready, tonumber(wanted)) and bytes < tonumber(room) do
-	if #ids > 0 then
-		local fields = redis.call("HMGET", prefix .. redis.call("LINDEX", pending, -1), "` + sentField + `", "pending_since")
-		if not (fields[1] and fields[2]) then
+local ids, bytes = {}, 0
+repeat
+	local key = prefix .. id
+	local fields = redis.call("HMGET", key, "msg", "` + sentField + `", "pending_since")
+	local task, hasRow = fields[1], fields[1] and fields[2] and fields[3]
+	if #ids > 0 then -- this one is still pending
+		if not hasRow then
 			break
 		end
+		redis.call("RPOPLPUSH", pending, active)
 	end
-	local id = redis.call("RPOPLPUSH", pending, active)
-	table.insert(ids, id)
-	local task = add(id, true)
 	if task then
-		redis.call("HSET", prefix .. id, "state", "active")
-		redis.call("HDEL", prefix .. id, "pending_since")
-		bytes = bytes + #task
+		redis.call("HSET", key, "state", "active")
+		redis.call("HDEL", key, "pending_since")
+		redis.call("ZADD", lease, expiry, id)
 	else
 		redis.call("LREM", active, 1, id)
 	end
-end
-redis.call("DEL", receipt)
-redis.call("RPUSH", receipt, number, unpack(ids))
-redis.call("EXPIRE", receipt, receiptLasts)
-answer[1] = tostring(ready - #ids)
+	ids[#ids + 1] = id
+	local n = #answer
+	answer[n + 1], answer[n + 2], answer[n + 3] = id, task or "", hasRow and "1" or ""
+	if not hasRow then
+		break
+	end
+	id, bytes = redis.call("LINDEX", pending, "-1"), bytes + #task
+until not id or #ids == tonumber(wanted) or bytes >= ` + strconv.Itoa(feedBytes) + `
+redis.call("SET", receiptKey, number .. " " .. cjson.encode(ids), "EX", "` + receiptSeconds + `")
+answer[1] = id and "1" or "0"
 return answer`)
+
+var receiptSeconds = strconv.Itoa(int(taskLease.Seconds()))

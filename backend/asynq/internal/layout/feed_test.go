@@ -53,7 +53,9 @@ func TestFeederSkipsEvictedTasksAndLimitsItsBytes(t *testing.T) {
 			b.must(err)
 			b.must(b.send(b.queue.AsCopy(c, CopyOptions{})))
 		}
-		tasks, more, err := b.queue.NewFeeder().Fetch(b.ctx, nil, 10)
+		feeder := b.queue.NewFeeder()
+		b.equal("tasks of the first fetch", 0, len(b.feed(feeder, 10)))
+		tasks, more, err := feeder.Fetch(b.ctx, nil, 10)
 		b.must(err)
 		active, err := b.queue.Count(b.ctx, Active)
 		b.must(err)
