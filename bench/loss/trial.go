@@ -23,10 +23,10 @@ import (
 const (
 	noFault, kills, restart, outage = "none", "kills", "restart", "outage"
 	failover, failoverDelayed       = "failover", "failover-delayed"
-	crash                           = "crash"
+	dataLoss, crash                 = "data-loss", "crash"
 )
 
-var faults = []string{noFault, kills, restart, outage, failover, failoverDelayed, crash}
+var faults = []string{noFault, kills, restart, outage, failover, failoverDelayed, dataLoss, crash}
 
 const (
 	outageTime, replicaLag, taskDelay = 5 * time.Second, time.Second, 5 * time.Second
@@ -62,7 +62,7 @@ func (t *trial) run(ctx context.Context, loaded func()) {
 }
 
 func (t *trial) prepare(ctx context.Context) (err error) {
-	if t.fault == failoverDelayed {
+	if t.fault == failoverDelayed || t.fault == dataLoss {
 		t.shop.Delay = taskDelay
 	}
 	url, create := os.Getenv("WAYBILL_TEST_POSTGRES"), t.cleanup.Database
@@ -113,6 +113,8 @@ func (t *trial) inject(ctx context.Context) (err error) {
 		err = steps(ctx, t.killPrimary, pause(outageTime), t.startPrimary)
 	case failover, failoverDelayed:
 		err = t.failOver(ctx)
+	case dataLoss:
+		err = steps(ctx, t.killPrimary, t.startEmpty)
 	case crash:
 		if err = awaitOutput(ctx, t.lastShop(), largeOrderLine); err == nil {
 			err = steps(ctx, pause(time.Second), t.server.kill, t.server.start) // other commits write its rows to the log
@@ -145,6 +147,15 @@ func (t *trial) failOver(ctx context.Context) error {
 func (t *trial) startPrimary(ctx context.Context) (err error) {
 	t.primary, t.redis, err = t.startRedis(ctx, "primary", t.shop.Redis)
 	return err
+}
+
+// startEmpty starts a primary without the files of the last one, as after the loss of its disk.
+func (t *trial) startEmpty(ctx context.Context) (err error) {
+	if t.primary, t.redis, err = t.startRedis(ctx, "empty", t.shop.Redis); err != nil {
+		return err
+	}
+	// The Inspector in drained needs this entry, and Asynq's client only writes it once.
+	return t.redis.SAdd(ctx, "asynq:queues", "default").Err()
 }
 
 func (t *trial) killPrimary(context.Context) error { t.primary.Kill(); return nil }
