@@ -8,7 +8,8 @@ import (
 )
 
 // admission has the conditions for starting a delivery that has been taken. The first check that objects decides the
-// outcome. A check may wait briefly and reserve something for the run, but it never touches the row.
+// outcome. A check may wait briefly or reserve something for the run, and checkShare may pause a slow receiver, but
+// none of them writes the delivery's row.
 //
 // Time passes after these checks too, so checkTime is asked again just before the receiver is called.
 var admission = [...]func(*Executor, *run) outcome{

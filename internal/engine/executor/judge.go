@@ -17,7 +17,8 @@ const (
 	maxAnswer = 300
 )
 
-// judge turns the outcome of a run into writes. It doesn't do any I/O, read a clock or wait.
+// judge turns the outcome of a run into writes. It doesn't do any I/O or wait, and whatever varies comes from its
+// two functions and the time that it is given.
 type judge struct {
 	policy     Policy
 	outageWait func(d *waybill.Delivery, took time.Duration) time.Duration // for a destination that is unavailable

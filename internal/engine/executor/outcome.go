@@ -23,11 +23,12 @@ type outcome struct {
 	took    time.Duration
 }
 
-// kind decides what judge.write makes of an outcome. Only succeeded, committed and failed use up an attempt.
+// kind decides what judge.write makes of an outcome. Succeeded, committed and failed use up an attempt, except for a
+// failure that asks for a deferral. Deferrals, and so excused too, only begin to count after the receiver's GiveUpAfter.
 type kind int
 
 const (
-	admitted kind = iota // no check has objected so far; this is the only kind that isn't final
+	admitted kind = iota // no check has objected, so the zero outcome means "go on"
 
 	// The receiver hasn't been called, and the outcome has a reason.
 	busy    // the worker has no room now, so the row is released

@@ -13,12 +13,18 @@ import (
 )
 
 // record sends the writes of a run. It works in the background, so that the slot doesn't wait for the commit, and
-// returns a channel that is closed when it is done. Nobody needs to wait for the release of a busy worker.
+// returns a channel that is closed when it is done.
 func (e *Executor) record(r *run, results []result) <-chan struct{} {
 	if r.abandoned != nil {
 		return r.abandoned
 	}
 	first := &results[0]
+	if first.kind == busy { // nothing has run, so neither the slot nor the caller waits for the database
+		e.slots.leave(r.slot)
+		e.letGo(r.delivery.Claim())
+		e.releaseLater(e.logRelease(*first), r.delivery.Claim(), first.outcome)
+		return nil
+	}
 	e.applyDeferral(r, *first)
 	done := make(chan struct{})
 	stopKeeping := e.keepLease(r.lease, first.delivery)
@@ -38,9 +44,6 @@ func (e *Executor) record(r *run, results []result) <-chan struct{} {
 			e.ack(r, *first)
 		}
 	})
-	if first.kind == busy {
-		return nil
-	}
 	return done
 }
 
@@ -139,7 +142,7 @@ func (e *Executor) release(log *slog.Logger, write *record.Write) {
 	}
 }
 
-// releaseLater is release for a message that hasn't become a run.
+// releaseLater is release for a delivery that hasn't started.
 func (e *Executor) releaseLater(log *slog.Logger, claim waybill.Message, verdict outcome) {
 	e.background(false, func() { e.release(log, verdict.release(claim)) })
 }
