@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"sync"
 
 	"github.com/waybill-go/waybill/internal/base/many"
 )
@@ -16,11 +17,13 @@ import (
 //
 // If your receiver uses its own transaction, commit it before you return Except. Helpers such as pgx.BeginFunc and
 // GORM's Transaction roll back on any error, including this one. Waybill can't see that, so it would record the other
-// events as successes although their writes are lost. A transaction in a middleware is safe, because middleware sees
-// nil if any event has succeeded.
+// events as successes although their writes are lost. A middleware with a transaction does commit, because it sees nil
+// if any event has succeeded. In both cases, return an error that ends the whole transaction, such as a deadlock in
+// MySQL, directly instead of in Except.
 //
-// The indexes refer to the events in the order in which you received them, so sort or filter a copy of the slice. If
-// Waybill finds another of the call's events at an index that you report, it logs a warning and runs both again.
+// The indexes refer to the events in the order in which you received them, as do those of [DeliveriesFrom], so
+// only sort or filter a copy of the slice. If Waybill finds another of the call's events at an index that you report,
+// it logs a warning and runs both again.
 //
 // Each error applies to its own event, and can be [Permanent], [Unavailable] and so on. Nil errors are ignored, and if
 // there are no others, Except returns nil. If you mark the result itself or join it with another error, the whole call
@@ -54,10 +57,11 @@ func exceptionsIn(err error) map[int]error {
 }
 
 // runAndBlame calls the receiver, and returns either the errors of single events or that of the whole call.
-func (m manyReceiver[T]) runAndBlame(ctx context.Context, events []T) (map[int]error, error) {
+func (m manyReceiver[T]) runAndBlame(ctx context.Context, deliveries []*Delivery, events []T) (map[int]error, error) {
+	ctx, doubted := many.Watch(deliveries[0].Context(ctx, nil), deliveries) // the call's first event may be undecodable
 	before := slices.Clone(events)
 	err := m.run(ctx, events)
-	if doubt := many.DoubtOf(ctx); doubt != nil {
+	if doubt := doubted(); doubt != nil {
 		return nil, doubt
 	}
 	reported := exceptionsIn(err)
@@ -71,35 +75,68 @@ func (m manyReceiver[T]) runAndBlame(ctx context.Context, events []T) (map[int]e
 	}
 	failed := maps.Clone(reported)
 	if candidates := m.movedFailures(reported, before, events); len(candidates) > 0 {
-		LoggerFrom(ctx).Warn("the receiver has reordered its events, so each one that Except may mean runs again: "+
-			"sort or filter a copy, and report the original indexes", "candidates", len(candidates))
+		LoggerFrom(ctx).Warn("the receiver has reordered its events, so the indexes in Except are ambiguous, "+
+			"and the affected events run again: sort or filter a copy, and report the original indexes", "affected", len(candidates))
 		maps.Copy(failed, candidates)
 	}
 	return failed, nil
 }
 
 // movedFailures finds the reported indexes that hold another event than before the call. The receiver may mean either
-// of the two, so both get an error that can't make them fail for good. An event that the receiver has only edited is
-// equal to no other, and keeps its own error.
+// of the two, so both get an error that can't make them fail for good. An event that the receiver has only edited keeps
+// its own error.
 func (m manyReceiver[T]) movedFailures(reported map[int]error, before, after []T) map[int]error {
+	if allFailAlike(reported, len(after)) {
+		return nil
+	}
+	// Comparing each pair took 14 s for 3,000 edited events, so this only compares those that print alike.
+	alike := sync.OnceValue(func() map[string][]int {
+		byText := map[string][]int{}
+		for j, event := range before {
+			text := fmt.Sprintf("%#v", event)
+			byText[text] = append(byText[text], j)
+		}
+		return byText
+	})
+	holds := func(i, j int) bool { return reflect.DeepEqual(&after[i], &before[j]) }
 	candidates := map[int]error{}
 	var err error
 	for i := range after {
 		if own := reported[i]; own != nil || !m.ordered { // an ordered receiver may have skipped all after a failure
 			err = own
 		}
-		if err == nil || reflect.DeepEqual(&after[i], &before[i]) {
+		if err == nil || holds(i, i) {
 			continue
 		}
-		shared := err // waiting for a destination does the wrong event no harm, and an outage must not split the calls
-		if !IsUnavailable(err) || IsPermanent(err) || IsCancel(err) {
-			shared = many.Unclear("the receiver has reordered its events, so this error may be another one's: %v", err)
+		shared := err // waiting does the wrong event no harm, and an outage must not split the calls
+		if !isDeferral(err) {
+			shared = many.Unclear("the receiver has reordered its events, so this error may belong to another event: %v", err)
 		}
-		for j := range before {
-			if reflect.DeepEqual(&after[i], &before[j]) {
+		for _, j := range alike()[fmt.Sprintf("%#v", after[i])] {
+			isNew := candidates[i] == nil || candidates[j] == nil
+			// A sort doesn't leave the original in its place, and a filter only moves events to lower indexes.
+			if isNew && holds(i, j) && (j > i || !holds(j, j)) {
 				candidates[i], candidates[j] = shared, shared
 			}
 		}
 	}
 	return candidates
+}
+
+// allFailAlike reports whether each of n events has an error with the same effect, so that their order doesn't matter.
+func allFailAlike(reported map[int]error, n int) bool {
+	effects := map[[3]bool]bool{}
+	for _, err := range reported {
+		effects[[3]bool{IsPermanent(err), IsCancel(err), isDeferral(err)}] = true
+	}
+	return len(reported) == n && len(effects) == 1
+}
+
+// isDeferral reports whether err only makes a delivery wait, without using up an attempt.
+func isDeferral(err error) bool {
+	waits := IsUnavailable(err) || IsSnooze(err)
+	if retry, asked := errors.AsType[*retryError](err); asked {
+		waits = retry.deferred
+	}
+	return waits && !IsPermanent(err) && !IsCancel(err)
 }

@@ -27,8 +27,8 @@ const (
 // event fails on its own. An event can therefore be in more calls than MaxAttempts. If you know which events have
 // failed, return [Except] instead.
 //
-// The context stands for the whole call. To fire an event, log or use package batch on behalf of one of its events, get
-// that event's delivery from [DeliveriesFrom], and pass the result of [Delivery.Context] instead.
+// The context doesn't belong to any one event. To fire an event, log or use package batch on behalf of one, get its
+// delivery from [DeliveriesFrom], and pass the result of [Delivery.Context] instead.
 //
 // The rarer cases, which docs/many.md omits:
 //
@@ -86,7 +86,7 @@ func (m manyReceiver[T]) call(ctx context.Context, first *Delivery) error {
 		}
 	}
 	if len(events) > 0 {
-		exceptions, err := m.runAndBlame(many.With(ctx, passed), events)
+		exceptions, err := m.runAndBlame(ctx, passed, events)
 		if err != nil {
 			return err
 		}

@@ -111,7 +111,7 @@ func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members .
 //
 // The events of a waybill.OnMany call can belong to different batches, so pass d.Context(ctx, nil) there, where d is
 // the event's delivery from waybill.DeliveriesFrom. If you pass the call's own context and the batches differ, you get
-// an error. Return it, and the events run again in smaller calls. The same goes for [Options.Nested].
+// an error, the context is cancelled, and the events run again in smaller calls. The same goes for [Options.Nested].
 func AddToCurrent(ctx context.Context, st store.Store, tx waybill.Tx, members ...int64) error {
 	if err := batches.AddToCurrent(ctx, st, tx, members); err != nil {
 		return fmt.Errorf("add members to the current batch: %w", err)
@@ -139,7 +139,7 @@ type Result struct {
 // the members in the database, unless all had succeeded. The event's headers and payload never change.
 //
 // In a waybill.OnMany receiver, pass one event's context, as for [AddToCurrent]. With the context of a call that has
-// several events, it returns false, and Waybill discards the call's result and runs the events again in smaller calls.
+// several events, it returns false, the context is cancelled, and the events run again in smaller calls.
 func ResultFrom(ctx context.Context) (Result, bool) {
 	result, found := batches.CurrentResult(ctx)
 	return Result(result), found

@@ -2,6 +2,7 @@ package batch_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -63,6 +64,8 @@ func TestACallWithTheMembersOfTwoBatches(t *testing.T) {
 						})
 						if failed[i] != nil && !c.except {
 							return failed[i]
+						} else if failed[i] != nil {
+							failed[i] = errors.New(failed[i].Error()) // as %v does
 						}
 					}
 					return waybill.Except(failed)
@@ -96,6 +99,8 @@ func TestACallWithTwoCompletionEvents(t *testing.T) {
 					}
 					if _, found := batch.ResultFrom(own); found { // otherwise it does nothing, and reports a success
 						_ = b.publish(own, albums[i])
+					} else if ctx.Err() == nil {
+						t.Error("the receiver can continue without a result")
 					}
 				}
 				return nil

@@ -15,9 +15,9 @@ type callKey struct{}
 
 // call is what the context of a call carries.
 type call struct {
-	deliveries any  // a []*D
-	narrowed   bool // the program has chosen one of the deliveries
-	doubt      atomic.Pointer[error]
+	deliveries any         // a []*D
+	narrowed   bool        // the program has chosen one of the deliveries
+	doubt      func(error) // nil outside the receiver
 }
 
 func callOf(ctx context.Context) *call {
@@ -74,16 +74,29 @@ func IsUnclear(err error) bool {
 	return is
 }
 
-// Doubt makes the call of ctx fail with err, whatever its receiver returns. It is for a function that has no right
-// answer for all of Several's deliveries, but can't return an error.
-func Doubt(ctx context.Context, err error) { callOf(ctx).doubt.Store(&err) }
-
-// DoubtOf returns what Doubt was given for the call of ctx, or nil.
-func DoubtOf(ctx context.Context) error {
-	if err := callOf(ctx).doubt.Load(); err != nil {
-		return *err
+// Watch is With for the receiver's own context. Once the receiver has returned, doubted returns what Doubt was given.
+func Watch[D any](ctx context.Context, deliveries []*D) (_ context.Context, doubted func() error) {
+	var reason atomic.Value
+	ctx, cancel := context.WithCancelCause(ctx) // otherwise it ends with the run, because a middleware may still need it
+	doubt := func(err error) {
+		reason.Store(err)
+		cancel(err)
 	}
-	return nil
+	return context.WithValue(ctx, callKey{}, &call{deliveries: deliveries, doubt: doubt}), func() error {
+		err, _ := reason.Load().(error)
+		return err
+	}
+}
+
+// Doubt is for a function that has no right answer for all of Several's deliveries, and returns an Unclear error for it.
+// If the receiver has called that function, the call fails with this error even if the receiver ignores it, and its
+// context is cancelled, so that it doesn't act on the missing answer.
+func Doubt(ctx context.Context, text string) error {
+	err := Unclear("%s", text)
+	if c := callOf(ctx); c.doubt != nil {
+		c.doubt(err)
+	}
+	return err
 }
 
 // Failures is the error of a call that says which of its deliveries have failed.

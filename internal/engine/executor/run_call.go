@@ -3,6 +3,8 @@ package executor
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -28,6 +30,8 @@ type report struct {
 	hasSuccess bool
 	answers    []string // of the followers
 }
+
+var errNoResult = errors.New("the receiver or a middleware has panicked, or is still running")
 
 // gather returns nil if the delivery runs on its own.
 func (e *Executor) gather(r *run) *call {
@@ -59,25 +63,51 @@ func (c *call) followers() []*waybill.Delivery {
 
 // callWithMany runs the receiver inside the middlewares. It only returns a report that the middlewares agree with.
 //
-// A middleware may commit or roll back the receiver's work, depending on the error that it sees. So it sees nil exactly
-// if some events are going to succeed, and those only count once it has returned nil itself.
+// A middleware may commit or roll back the receiver's work, depending on the error that it sees. So it sees nil if some
+// events are going to succeed, and those only count if every middleware returns nil too. Looking at the outermost one is
+// not enough, because it can swallow the error of another that has rolled back.
 func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (*report, error) {
 	var latest atomic.Pointer[report]
-	err := e.withMiddleware(func(ctx context.Context, first *waybill.Delivery) error {
-		said := r.call.ask(ctx, protect(receiver), first, r.receiver.Flow.Ordered)
-		if latest.Store(said); said.hasSuccess {
+	var objection atomic.Pointer[error] // since the receiver was last called
+	run := protect(func(ctx context.Context, first *waybill.Delivery) error {
+		objection.Store(&errNoResult)
+		r.call.started.Store(true)
+		said := r.call.ask(ctx, receiver, first, r.receiver.Flow.Ordered)
+		latest.Store(said)
+		if objection.Store(nil); said.hasSuccess {
 			return nil
 		}
 		return said.err
-	})(many.With(ctx, r.call.ledBy(r.delivery)), r.delivery)
+	})
+	for _, middleware := range slices.Backward(e.config.Middleware) {
+		layer := middleware(run)
+		run = func(ctx context.Context, d *waybill.Delivery) (err error) {
+			err = errNoResult // unless it returns
+			defer func() {
+				if err != nil {
+					objection.Store(&err)
+				}
+			}()
+			return layer(ctx, d)
+		}
+	}
+	err := run(many.With(ctx, r.call.ledBy(r.delivery)), r.delivery)
 
+	started := r.call.started.Load() // in this order, in case the receiver is running on another goroutine
+	swallowed := objection.Load()
 	switch said := latest.Load(); {
-	case said == nil, err != nil && (said.hasSuccess || said.failures == nil):
-		return nil, err
-	case said.failures == nil:
-		return nil, many.Unclear("a middleware has swallowed an error that may only concern some events: %v", said.err)
-	default:
+	case said != nil && len(said.failures) > 0 && !said.hasSuccess:
 		return said, cmp.Or(err, said.err)
+	case said != nil && len(said.failures) > 0 && err != nil:
+		return nil, fmt.Errorf("%w (after %v)", err, said.err)
+	case err != nil, !started:
+		return nil, err
+	case swallowed != nil:
+		return nil, many.Unclear("a middleware has swallowed an error that may only concern some events: %v", *swallowed)
+	case said.failures != nil, many.IsUnclear(said.err):
+		return said, said.err
+	default: // the innermost middleware has declared the receiver's error a success
+		return &report{failures: map[int]*failure{}, answers: said.answers}, nil
 	}
 }
 
@@ -88,7 +118,6 @@ func (c *call) ledBy(first *waybill.Delivery) []*waybill.Delivery {
 // ask calls the receiver. It adds the deliveries to ctx again, because followers must never succeed unseen, even if a
 // middleware has replaced the context.
 func (c *call) ask(ctx context.Context, receiver Handler, first *waybill.Delivery, ordered bool) *report {
-	c.started.Store(true)
 	said := &report{err: receiver(many.With(ctx, c.ledBy(first)), first)}
 	if said.err == nil {
 		said.failures, said.hasSuccess = map[int]*failure{}, true

@@ -31,7 +31,7 @@ func (c call) currentBatches(ctx context.Context) ([]int64, error) {
 	differs := func(d *waybill.Delivery) bool { return !slices.Equal(batchesOf(byEvent[d.Event.ID], receiver), ids) }
 	switch {
 	case slices.ContainsFunc(running, differs):
-		return nil, many.Unclear("the events of this call belong to different batches: %s", passOneContext)
+		return nil, many.Doubt(ctx, "the events of this call belong to different batches: "+passOneContext)
 	case len(ids) > 0:
 		return ids, nil
 	case len(all) > 0:

@@ -20,7 +20,7 @@ func CurrentResult(ctx context.Context) (Result, bool) {
 		return Result{}, false
 	}
 	if slices.ContainsFunc(many.Several[waybill.Delivery](ctx), hasResult) {
-		many.Doubt(ctx, many.Unclear("batch.ResultFrom can't tell which of the call's events you mean: %s", passOneContext))
+		_ = many.Doubt(ctx, "batch.ResultFrom can't tell which of the call's events you mean: "+passOneContext)
 		return Result{}, false
 	}
 	atEnd, found := resultIn(running.Event.Headers)

@@ -108,7 +108,7 @@ func TestMiddlewareAgreesWithTheRecord(t *testing.T) {
 		third                 any // replaces c
 		run                   answer
 		commit                func(n int) error
-		outer                 worker.Middleware
+		outer, inner          worker.Middleware
 		calls, states, stored string
 	}{
 		"undecodable":      {third: undecodable, run: writesUpTo("", false), calls: "abd", states: "s1 s1 f1 s1", stored: "abd"},
@@ -140,6 +140,15 @@ func TestMiddlewareAgreesWithTheRecord(t *testing.T) {
 			},
 			outer: swallow, calls: "abcd ab cd c d", states: allSucceed, stored: "abd",
 		},
+		"another middleware swallows the error of the commit": {
+			run: writesUpTo("", false), commit: refused, outer: swallow, calls: "abcd ab cd", states: allSucceed, stored: "abcd",
+		},
+		"the innermost middleware swallows a harmless error": {
+			run: func(ctx context.Context, names string, call int) error {
+				return errors.Join(writesUpTo("", false)(ctx, names, call), errors.New("some already existed"))
+			},
+			inner: swallow, calls: "abcd", states: allSucceed, stored: "abcd",
+		},
 		"another middleware swallows a panic": {
 			run: func(ctx context.Context, names string, call int) error {
 				if strings.Contains(names, "c") {
@@ -147,7 +156,7 @@ func TestMiddlewareAgreesWithTheRecord(t *testing.T) {
 				}
 				return writesUpTo("", false)(ctx, names, call)
 			},
-			outer: swallow, calls: "abcd ab cd c d", states: allSucceed, stored: "abd",
+			inner: swallow, calls: "abcd ab cd c d", states: allSucceed, stored: "abd",
 		},
 		"another middleware repeats the call": {
 			run: writesUpTo("c", false), commit: refused, calls: "abcd abcd", states: "s1 s1 f1 s1", stored: "abd",
@@ -172,6 +181,9 @@ func TestMiddlewareAgreesWithTheRecord(t *testing.T) {
 			middleware := []worker.Middleware{stored.transaction(c.commit)}
 			if c.outer != nil {
 				middleware = slices.Insert(middleware, 0, c.outer)
+			}
+			if c.inner != nil {
+				middleware = append(middleware, c.inner)
 			}
 			b.start(bridge.Options{Slots: 2, Middleware: middleware})
 			time.Sleep(3*time.Second + 8*c.options.Lease)
@@ -227,6 +239,13 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 			},
 			calls: "abcde", states: "s1 f1 s1 s1 s1", stored: "acde",
 		},
+		"edited to equal an earlier event": {
+			prepare: func(all []change) []change {
+				all[1] = all[0]
+				return []change{all[0], {Name: "b"}, all[2], all[3], all[4]}
+			},
+			calls: "abcde", states: "s1 f1 s1 s1 s1", stored: "acde",
+		},
 		"others are swapped": {
 			prepare: func(all []change) []change { all[0], all[4] = all[4], all[0]; return all },
 			calls:   "abcde", states: "s1 f1 s1 s1 s1", stored: "acde",
@@ -238,6 +257,13 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 		},
 		"sorted, Unavailable": {
 			prepare: reverse, err: waybill.Unavailable(errBad), calls: "abcde", states: "s1 p0 s1 p0 s1", stored: "acde", warnings: 1,
+		},
+		"sorted, Snooze": {
+			prepare: reverse, err: waybill.Snooze(time.Hour), calls: "abcde", states: "s1 p0 s1 p0 s1", stored: "acde", warnings: 1,
+		},
+		"sorted, and all fail alike": {
+			prepare: func(all []change) []change { return slices.Repeat([]change{{Name: "b"}}, len(reverse(all))) },
+			err:     waybill.RetryAfter(time.Hour), calls: "abcde", states: "f1 f1 f1 f1 f1",
 		},
 		"filtered": {
 			prepare: func(all []change) []change {
@@ -281,6 +307,22 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 			log.Want(t, c.warnings, "WARN", `msg="the receiver has reordered its events`)
 		})
 	}
+}
+
+func TestTheCurrentDeliveryIsOneThatTheReceiverHasGot(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, stores.SQLite(t), waybill.Options{}, func(ctx context.Context, _ string, _ int) error {
+			if current, given := waybill.DeliveryFrom(ctx), waybill.DeliveriesFrom(ctx)[0]; current != given {
+				t.Errorf("the current delivery is %d, but the receiver has got %d", current.ID, given.ID)
+			}
+			return nil
+		})
+		must(b.store.FireAll(t.Context(), waybill.Event{Name: "change", Payload: []byte(`{"Name": 1}`)}, change{Name: "b"}))
+		b.start(bridge.Options{})
+		time.Sleep(time.Second)
+		b.expect("b", "f1 s1")
+	})
 }
 
 func TestWhatACallFiresAndLogsIsNotAttributedToItsFirstEvent(t *testing.T) {
