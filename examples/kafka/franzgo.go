@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,26 +34,42 @@ func newFranzGo(brokers ...string) (producer, error) {
 		kgo.DisableIdempotentWrite(),             // before v1.22.2, idempotent writes can lose records after a timeout
 		kgo.RecordDeliveryTimeout(2*time.Second), // by default, it never reports an outage
 		kgo.UnknownTopicRetries(0),               // Waybill retries
+		kgo.ProducerLinger(5*time.Millisecond),   // gives Produce time to stop after an error
 		kgo.RetryBackoffFn(func(int) time.Duration { return 250 * time.Millisecond }),
 		kgo.MetadataMinAge(time.Second),
 	)
 	return franzGo{client}, err
 }
 
+// Produce stops at the first error. Otherwise franz-go could fail a call's first records while it is still being given
+// the others, and then publish those.
 func (f franzGo) Produce(ctx context.Context, messages []Message, deliveries []*waybill.Delivery) (int, error) {
-	records, keyless := make([]*kgo.Record, len(messages)), rand.Int32() // one partition for all that have no key
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	errs, keyless := make([]error, len(messages)), rand.Int32() // one partition for all that have no key
+	var waiting sync.WaitGroup
 	for i, m := range messages {
-		id := kgo.RecordHeader{Key: "id", Value: []byte(deliveries[i].IdempotencyKey())}
-		records[i] = &kgo.Record{Topic: m.Topic, Key: m.Key, Value: m.Value, Headers: []kgo.RecordHeader{id}, Partition: keyless}
-	}
-	sent, err := len(records), error(nil)
-	for _, result := range f.ProduceSync(ctx, records...) { // the results can be in any order
-		if result.Err != nil && slices.Contains(records[:sent], result.Record) {
-			sent, err = slices.Index(records, result.Record), result.Err
+		if errs[i] = ctx.Err(); errs[i] != nil {
+			break
 		}
+		id := kgo.RecordHeader{Key: "id", Value: []byte(deliveries[i].IdempotencyKey())}
+		record := &kgo.Record{Topic: m.Topic, Key: m.Key, Value: m.Value, Headers: []kgo.RecordHeader{id}, Partition: keyless}
+		waiting.Add(1)
+		f.Client.Produce(ctx, record, func(_ *kgo.Record, err error) {
+			if errs[i] = err; err != nil {
+				stop()
+			}
+			waiting.Done()
+		})
 	}
+	waiting.Wait()
+	sent := slices.IndexFunc(errs, func(err error) bool { return err != nil })
+	if sent < 0 {
+		return len(messages), nil
+	}
+	err := errs[sent]
 	if errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) || errors.Is(err, kerr.InvalidRecord) {
 		return sent, err // not Permanent, because another call's message may have been in the same batch
 	}
-	return sent, waybill.Unavailable(err) // nil stays nil
+	return sent, waybill.Unavailable(err)
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -26,6 +27,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -260,6 +262,35 @@ func TestNoMessagePassesOneThatIsTooLarge(t *testing.T) {
 		poll.Until(b, "two attempts", func() bool { return b.count(`waybill.delivery WHERE attempts >= 2`) == 1 })
 		b.audit(1)
 	})
+}
+
+// slowPartitioner stands for a busy machine, on which franz-go sends a call's first records before it has the others.
+type slowPartitioner struct{ kgo.TopicPartitioner }
+
+func (p slowPartitioner) Partition(r *kgo.Record, n int) int {
+	time.Sleep(300 * time.Millisecond)
+	return p.TopicPartitioner.Partition(r, n)
+}
+
+// This isn't parallel, because it replaces the partitioner.
+func TestNoMessagePassesOneThatFailsWhileItsCallIsBeingBuffered(t *testing.T) {
+	defer func(usual kgo.TopicPartitioner) { byKey = usual }(byKey)
+	byKey = slowPartitioner{byKey}
+	cluster := must(kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, *topic)))
+	defer cluster.Close()
+	kafka := must(newFranzGo(cluster.ListenAddrs()...))
+	defer kafka.Close()
+	messages := []Message{numbered(0), numbered(keys), numbered(2 * keys)}
+	deliveries := slices.Repeat([]*waybill.Delivery{{Event: &waybill.Event{}}}, len(messages))
+	must(kafka.Produce(t.Context(), messages[:1], deliveries)) // loads the metadata
+
+	cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.InvalidRecord, Count: 1})
+	if sent, err := kafka.Produce(t.Context(), messages, deliveries); sent != 0 || !errors.Is(err, kerr.InvalidRecord) {
+		t.Errorf("got %d and %v, want 0 and the broker's error", sent, err)
+	}
+	if passed := cluster.PartitionInfo(*topic, 0).HighWatermark - 1; passed > 0 {
+		t.Errorf("%d messages passed the one that failed", passed)
+	}
 }
 
 func TestSlowMetadata(t *testing.T) {
