@@ -68,10 +68,12 @@ func publisher(kafka producer) func(context.Context, []Message) error {
 					break
 				}
 			}
-			if sent, err := kafka.Produce(ctx, messages[start:end], deliveries[start:end]); err != nil && start+sent > 0 {
+			if sent, err := kafka.Produce(ctx, messages[start:end], deliveries[start:end]); err != nil {
+				err = fmt.Errorf("topic %q: %w", messages[start+sent].Topic, err)
+				if start+sent == 0 {
+					return err // if one message is at fault, Waybill splits the call to find it
+				}
 				return waybill.Except(map[int]error{start + sent: err})
-			} else if err != nil {
-				return err // if one message is at fault, Waybill splits the call to find it
 			}
 		}
 		return nil
