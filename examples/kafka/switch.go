@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"time"
@@ -29,7 +30,11 @@ func inTurn(pool *pgxpool.Pool, kafka producer) func(context.Context, []Message)
 		if _, err := pgx.ForEachRow(rows, []any{&shard, &id}, func() error { oldest[shard] = id; return nil }); err != nil {
 			return waybill.Unavailable(err)
 		}
-		for i, d := range waybill.DeliveriesFrom(ctx) {
+		deliveries := waybill.DeliveriesFrom(ctx)
+		if _, ok := oldest[deliveries[0].Target]; !ok {
+			return waybill.Unavailable(errors.New("inTurn can't find its own message: put your namespace into its query"))
+		}
+		for i, d := range deliveries {
 			other := oldShard(messages[i])
 			if other == d.Target {
 				other = newShard(messages[i])

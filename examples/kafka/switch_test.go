@@ -3,16 +3,22 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/store/postgres"
 )
 
 // This follows the guide, from the program of Waybill 0.10.0, with two replicas that are replaced one at a time. Both
@@ -81,5 +87,27 @@ func TestSwitchInARollingDeploy(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// If inTurn read the table of another namespace, it would never find an older message, and nothing would be in order.
+func TestTheSwitchRefusesAnotherNamespace(t *testing.T) {
+	t.Parallel()
+	b := setup(t, clients[0])
+	kafka, reg, options := must(connect(b.client, b.broker)), waybill.NewRegistry(), postgres.Options{Namespace: "shop"}
+	defer kafka.Close()
+	declareOutbox(reg, sharder(kafka), inTurn(b.pool, kafka))
+	must(postgres.Migrate(b.Context(), b.pool, options))
+	b.store = must(postgres.Open(b.Context(), b.pool, reg, options))
+	b.fire(0, 1, numbered)
+
+	ctx, stop := context.WithCancel(b.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { bridge.Run(ctx, b.store, local.New()) })
+	poll.Until(b, "the first call", func() bool { return b.count(`shop.delivery WHERE last_error = ''`) == 0 })
+	if b.count(`shop.delivery WHERE last_error LIKE '%namespace%'`) != 1 {
+		t.Error("want the message to wait, with an error about the namespace")
 	}
 }
