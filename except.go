@@ -99,13 +99,17 @@ func (m manyReceiver[T]) movedFailures(reported map[int]error, before, after []T
 		return byText
 	})
 	holds := func(i, j int) bool { return reflect.DeepEqual(&after[i], &before[j]) }
+	stayed := make([]bool, len(after))
+	for i := range after {
+		stayed[i] = holds(i, i)
+	}
 	candidates := map[int]error{}
 	var err error
 	for i := range after {
 		if own := reported[i]; own != nil || !m.ordered { // an ordered receiver may have skipped all after a failure
 			err = own
 		}
-		if err == nil || holds(i, i) {
+		if err == nil || stayed[i] {
 			continue
 		}
 		shared := err // waiting does the wrong event no harm, and an outage must not split the calls
@@ -113,9 +117,8 @@ func (m manyReceiver[T]) movedFailures(reported map[int]error, before, after []T
 			shared = many.Unclear("the receiver has reordered its events, so this error may belong to another event: %v", err)
 		}
 		for _, j := range alike()[fmt.Sprintf("%#v", after[i])] {
-			isNew := candidates[i] == nil || candidates[j] == nil
 			// A sort doesn't leave the original in its place, and a filter only moves events to lower indexes.
-			if isNew && holds(i, j) && (j > i || !holds(j, j)) {
+			if (j > i || !stayed[j]) && (candidates[i] == nil || candidates[j] == nil) && holds(i, j) {
 				candidates[i], candidates[j] = shared, shared
 			}
 		}

@@ -87,7 +87,9 @@ func (m manyReceiver[T]) call(ctx context.Context, first *Delivery) error {
 	}
 	if len(events) > 0 {
 		exceptions, err := m.runAndBlame(ctx, passed, events)
-		if err != nil {
+		if err != nil && len(failed) > 0 {
+			return fmt.Errorf("%w (%w)", err, many.ErrLeftOut)
+		} else if err != nil {
 			return err
 		}
 		for i, err := range exceptions {

@@ -69,6 +69,7 @@ func (c *call) followers() []*waybill.Delivery {
 func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (*report, error) {
 	var latest atomic.Pointer[report]
 	var objection atomic.Pointer[error] // since the receiver was last called
+	var inside atomic.Int32             // middlewares that haven't returned
 	run := protect(func(ctx context.Context, first *waybill.Delivery) error {
 		objection.Store(&errNoResult)
 		r.call.started.Store(true)
@@ -82,6 +83,8 @@ func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (
 	for _, middleware := range slices.Backward(e.config.Middleware) {
 		layer := middleware(run)
 		run = func(ctx context.Context, d *waybill.Delivery) (err error) {
+			inside.Add(1)
+			defer inside.Add(-1)
 			err = errNoResult // unless it returns
 			defer func() {
 				if err != nil {
@@ -93,8 +96,11 @@ func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (
 	}
 	err := run(many.With(ctx, r.call.ledBy(r.delivery)), r.delivery)
 
-	started := r.call.started.Load() // in this order, in case the receiver is running on another goroutine
-	swallowed := objection.Load()
+	// They are read in this order because a middleware may have left the others running on another goroutine.
+	started, unfinished, swallowed := r.call.started.Load(), inside.Load() > 0, objection.Load()
+	if unfinished {
+		swallowed = &errNoResult
+	}
 	switch said := latest.Load(); {
 	case said != nil && len(said.failures) > 0 && !said.hasSuccess:
 		return said, cmp.Or(err, said.err)
@@ -106,7 +112,11 @@ func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (
 		return nil, many.Unclear("a middleware has swallowed an error that may only concern some events: %v", *swallowed)
 	case said.failures != nil, many.IsUnclear(said.err):
 		return said, said.err
-	default: // the innermost middleware has declared the receiver's error a success
+	case errors.Is(said.err, many.ErrLeftOut):
+		return nil, many.Unclear("%v", said.err)
+	default: // the innermost middleware has overruled the receiver, as it may for a single event
+		e.failures.Warn("a middleware has swallowed the error of a whole call, so all of its events count as successes",
+			"receiver", r.receiver.Key, "events", len(said.answers)+1, "error", said.err)
 		return &report{failures: map[int]*failure{}, answers: said.answers}, nil
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,15 +39,15 @@ func write(ctx context.Context, name string) {
 
 // transaction calls commit, if there is one, with the number of the commit.
 func (l *ledger) transaction(commit func(n int) error) worker.Middleware {
-	commits := 0
+	var commits atomic.Int32
 	return func(next handler) handler {
 		return func(ctx context.Context, d *waybill.Delivery) error {
 			var writes []string
 			if err := next(context.WithValue(ctx, writesKey{}, &writes), d); err != nil {
 				return err
 			}
-			if commits++; commit != nil {
-				if err := commit(commits); err != nil {
+			if commit != nil {
+				if err := commit(int(commits.Add(1))); err != nil {
 					return err
 				}
 			}
@@ -148,6 +149,29 @@ func TestMiddlewareAgreesWithTheRecord(t *testing.T) {
 				return errors.Join(writesUpTo("", false)(ctx, names, call), errors.New("some already existed"))
 			},
 			inner: swallow, calls: "abcd", states: allSucceed, stored: "abcd",
+		},
+		"the innermost middleware swallows an error, but the receiver hasn't got every event": {
+			options: waybill.Options{Flow: ordered()}, third: undecodable,
+			run: func(ctx context.Context, names string, call int) error {
+				return errors.Join(writesUpTo("", false)(ctx, names, call), errors.New("some already existed"))
+			},
+			inner: swallow, calls: "ab ab", states: "s1 s1 f1 p0", stored: "aabb",
+		},
+		"another middleware doesn't wait for the commit": {
+			run: writesUpTo("", false), commit: firstCommit(func() error { time.Sleep(2 * time.Second); return errBad }),
+			calls: "abcd ab cd", states: allSucceed, stored: "abcd",
+			outer: func(next handler) handler {
+				return func(ctx context.Context, d *waybill.Delivery) error {
+					done := make(chan error, 1)
+					go func() { done <- next(ctx, d) }()
+					select {
+					case err := <-done:
+						return err
+					case <-time.After(time.Second):
+						return nil
+					}
+				}
+			},
 		},
 		"another middleware swallows a panic": {
 			run: func(ctx context.Context, names string, call int) error {
