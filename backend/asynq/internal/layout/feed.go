@@ -103,7 +103,7 @@ var completeLua = `
 local active, lease, prefix, processed = KEYS[1], KEYS[2], ARGV[1], 0
 for i = 3, 2 + tonumber(ARGV[2]) do
 	local id = ARGV[i]
-	if redis.call("HEXISTS", prefix .. id, "` + sentField + `") == 1 and redis.call("LREM", active, "-1", id) == 1 then
+	if redis.call("HGET", prefix .. id, "` + sentField + `") and redis.call("LREM", active, "-1", id) == 1 then
 		redis.call("ZREM", lease, id)
 		processed = processed + redis.call("DEL", prefix .. id)
 	end
@@ -145,7 +145,7 @@ end
 
 if backFrom ~= "0" and tonumber(last) == tonumber(number) - 1 then
 	local ids = cjson.decode(lastIDs)
-	redis.call("SET", receiptKey, last .. " []", "EX", "` + receiptSeconds + `")
+	redis.call("SETEX", receiptKey, "` + receiptSeconds + `", last .. " []")
 	for i = #ids, tonumber(backFrom), -1 do
 		if redis.call("LREM", active, 1, ids[i]) == 1 then
 			redis.call("ZREM", lease, ids[i])
@@ -185,7 +185,7 @@ repeat
 	end
 	id, bytes = redis.call("LINDEX", pending, "-1"), bytes + #task
 until not id or #ids == tonumber(wanted) or bytes >= ` + strconv.Itoa(feedBytes) + `
-redis.call("SET", receiptKey, number .. " " .. cjson.encode(ids), "EX", "` + receiptSeconds + `")
+redis.call("SETEX", receiptKey, "` + receiptSeconds + `", number .. " " .. cjson.encode(ids))
 answer[1] = id and "1" or "0"
 return answer`)
 

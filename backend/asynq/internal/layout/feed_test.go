@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
 )
 
 func (b *testBundle) feed(f *Feeder, wanted int, completed ...string) []FedTask {
@@ -77,5 +78,23 @@ func TestRepeatedCompletionLeavesAPlainTask(t *testing.T) {
 		want := b.dump()
 		b.feed(feeder, 1, "1")
 		b.equal("the keys", want, b.dump())
+	})
+}
+
+// Asynq's server works without these commands. Redis doesn't undo a script that fails, so each poll would strand a task.
+func TestFeederWorksWithoutSetAndHexists(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		services.RequireRedis(t)
+		b := setup(t)
+		b.must(b.send(b.copyOf("a", "1", "1", CopyOptions{})))
+		b.enqueue("a", "2")
+		b.must(b.redis.Do(b.ctx, "ACL", "SETUSER", "default", "-set", "-hexists").Err())
+		feeder := b.queue.NewFeeder()
+		b.feed(feeder, 1)
+		b.must(feeder.GiveBack(b.ctx, b.feed(feeder, 1, "1")))
+		active, err := b.queue.Count(b.ctx, Active)
+		b.must(err)
+		b.equal("active, fetched again", []int{0, 1}, []int{active, len(b.feed(feeder, 1))})
 	})
 }
