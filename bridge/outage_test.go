@@ -326,6 +326,21 @@ func TestOutages(t *testing.T) {
 			p.wantDoneWithin(40 * time.Second)
 		})
 	}
+	run("hanging probes start apart, even with the most jitter", time.Hour, once, func(p *publisher) {
+		p.answer = func(posting, *waybill.Delivery) error {
+			time.Sleep(30 * time.Second)
+			return waybill.Unavailable(errBrokerDown)
+		}
+		p.start()
+		p.post(5, "", 1)
+		failedAt := time.Now().Add(30 * time.Second)
+		time.Sleep(31 * time.Second)
+		p.db.Exec(`UPDATE #delivery SET available_at = ` + p.db.Time(failedAt.Add(3600*time.Millisecond)) +
+			`, taken_at = ` + p.db.Time(failedAt) + // so that a round would choose another delivery
+			` WHERE available_at < ` + p.db.Time(failedAt.Add(10*time.Second)))
+		time.Sleep(7 * time.Second)
+		p.wantRows("delivery WHERE status = 'claimed'", 1, 1)
+	})
 	run("the destination sheds load", 0, once, func(p *publisher) {
 		var acceptedAt time.Time
 		p.answer = func(posting, *waybill.Delivery) error {

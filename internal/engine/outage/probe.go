@@ -44,6 +44,9 @@ func (to *destination) probeIfDue(at time.Time) (next time.Time) {
 	to.mu.Lock()
 	goesOn, gap := to.hasParked, to.probeGap()
 	to.hasParked = false
+	if at.IsZero() && to.hangs() {
+		gap += probeEvery // otherwise jitter can put the probe that becomes due by itself just after the first round
+	}
 	to.mu.Unlock()
 	if !at.IsZero() {
 		found, err := to.probe()
@@ -72,12 +75,15 @@ func (to *destination) probe() (found bool, err error) {
 	return len(sample)+underWay.Count > 0, err
 }
 
+// hangs reports whether the destination's failures are slow. It needs the lock.
+func (to *destination) hangs() bool { return to.failureTook > 2*probeEvery }
+
 // probesDue spreads out probes that hang. If they started together, nothing would be tried until their timeout.
 func (to *destination) probesDue(underWay deferral.UnderWay, now time.Time) int {
 	to.mu.Lock()
 	defer to.mu.Unlock()
 	switch {
-	case to.failureTook <= 2*probeEvery:
+	case !to.hangs():
 		return probes - underWay.Count
 	case underWay.Count < hangingProbes && now.Sub(underWay.Newest).Abs() >= to.failureTook/hangingProbes:
 		return 1
