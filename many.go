@@ -35,9 +35,10 @@ const (
 //   - Middleware and hooks get the call's first delivery, and the span belongs to the trace of that event. If a
 //     middleware doesn't call the receiver, its result only applies to that delivery.
 //   - If you wrap the store to change payloads, do so in Events as well as in Take.
-//   - If two calls with the same first event crash the worker, that event runs alone, and the others run in calls of a
-//     tenth of the size.
-//   - Deliveries that were fired without a key, before the receiver used OnMany, get one call each.
+//   - If a split leaves an event alone on its last attempt, its failure only counts once another call has succeeded or
+//     eight backoffs have passed, so that a brief outage doesn't fail it for good.
+//   - Thousands of bad events in a row look like an outage, and hold up the events behind them. Use [Except] or
+//     [Permanent] if that can happen.
 func OnMany[T any](reg *Registry, key string, run func(ctx context.Context, events []T) error, opts ...Options) {
 	options := option(opts)
 	options.MaxEvents = cmp.Or(options.MaxEvents, defaultMaxEvents)

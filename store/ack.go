@@ -18,12 +18,13 @@ type Ack struct {
 	Wait     time.Duration  // Pending: until the next attempt
 	Deferred bool           // the run is not an attempt: it was deferred, or (Cancelled) it expired before its start
 	Counts   bool           // Deferred: counts as an attempt, because the receiver defers for too long
-	Postpone time.Duration  // Deferred: how long the other deliveries of its key wait
+	Postpone time.Duration  // Deferred or InDoubt: how long the other deliveries of its key wait
 	Answer   string         // what the destination said, as in "200 OK"
 	Error    string         // cleaned with CleanText
 	Withheld time.Duration  // Succeeded: how long the worker has delayed the ack; the run has ended that much earlier
 
 	DeferredAs Deferral // Pending and Deferred: what the receiver has returned
+	InDoubt    bool     // Pending: another event of the same call may have caused the error, so the run is not an attempt
 
 	FailureEvent      string // Failed: the name of the failure event that is fired in the same transaction
 	FailureUnreceived bool   // Failed: its failure event couldn't be fired, or doesn't have a receiver
@@ -49,7 +50,7 @@ func (a Ack) Outcome() string {
 }
 
 // IsAttempt reports whether the run counts as an attempt.
-func (a Ack) IsAttempt() bool { return !a.Deferred || a.Counts }
+func (a Ack) IsAttempt() bool { return !a.InDoubt && (!a.Deferred || a.Counts) }
 
 // IsExpiry reports whether the delivery ends without a run, because it has expired.
 func (a Ack) IsExpiry() bool { return a.Status == waybill.Cancelled && !a.IsAttempt() }

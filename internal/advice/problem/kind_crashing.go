@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
@@ -50,7 +51,7 @@ func crashing(s *read.State, open []*read.Receiver) []Finding {
 		What: fmt.Sprintf("workers keep crashing: %d have exited soon after starting since %s, most recently %s at %s",
 			len(ended), s.Clock(first.SeenAt), phrase.ProcessName(last.ID), s.Clock(last.SeenAt)),
 		Details: []string{crashEvidence(loop.Suspects), details},
-		Remedy:  crashRemedy(loop.Suspects),
+		Remedy:  crashRemedy(s, loop.Suspects),
 	}}
 }
 
@@ -88,7 +89,7 @@ func mostLost(suspects []*read.Suspect) (most store.Delivery, found bool) {
 }
 
 // crashRemedy only suggests a cancel if other deliveries of the same kind have finished.
-func crashRemedy(suspects []*read.Suspect) Remedy {
+func crashRemedy(s *read.State, suspects []*read.Suspect) Remedy {
 	if len(suspects) == 0 {
 		return Remedy{}
 	}
@@ -97,6 +98,9 @@ func crashRemedy(suspects []*read.Suspect) Remedy {
 	action, line := pauseOf(first)
 	if d, found := mostLost(suspects); found && d.ID == first.Deliveries[0].ID && first.Finished > 0 {
 		name, action, line = fmt.Sprint("delivery ", d.ID), "cancel it", command.Cancel(d.ID)+" --running"
+		if d.Status == waybill.Running && s.IsLost(d.ClaimedBy) { // its worker will never notice the cancel
+			line = command.All(line, retryLost(d.Receiver))
+		}
 	}
 	const advice = "A rollback or more memory may help. %sIf the logs point to %s, %s so that other work can go on:"
 	return Remedy{fmt.Sprintf(advice, otherPause(suspects[1:], line), name, action), line}

@@ -1,6 +1,8 @@
 package problem
 
 import (
+	"slices"
+
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
@@ -24,7 +26,8 @@ var throttledKind = definition{
 func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, r := range open {
 		deferred := r.Deferred && s.IsOlder(r.FailingSince, read.LateAfter)
-		postponed := r.Waits.Reason == flow.Deferred && s.WaitsFor(r, read.LateAfter)
+		onlyFails := r.RestsAfterErrors() && len(r.Newest) > 0 && !slices.ContainsFunc(r.Newest, read.WasDeferred)
+		postponed := r.Waits.Reason == flow.Deferred && s.WaitsFor(r, read.LateAfter) && !onlyFails
 		paused := r.IsPausedFor(store.Throttled) && s.Owes(r, read.LateAfter)
 		if r.EndpointsFail || (!deferred && !postponed && !paused) {
 			continue

@@ -7,6 +7,9 @@ import "github.com/waybill-go/waybill/internal/storage/flow"
 // TakesMany reports whether a run of the receiver can have several deliveries.
 func (r *Receiver) TakesMany() bool { return r.Flow != nil && r.Flow.Rules.MaxEvents > 1 }
 
+// RestsAfterErrors reports whether a key of the receiver can also be deferred because a whole call has failed.
+func (r *Receiver) RestsAfterErrors() bool { return r.TakesMany() && !r.Flow.Rules.Ordered }
+
 func (r *Receiver) mostPerRun() float64 {
 	if !r.TakesMany() {
 		return 1

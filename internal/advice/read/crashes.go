@@ -127,6 +127,15 @@ func (l *CrashLoop) readLost(ctx context.Context, st store.Store, s *State) erro
 	}
 	for _, r := range s.Receivers {
 		rows = append(rows, r.Runs...)
+		if r.Flow == nil || r.Retrying == 0 {
+			continue
+		}
+		// With a concurrency, a suspect waits like a retry, as package killed explains.
+		aside, err := st.Deliveries(ctx, store.Filter{Receiver: r.Key, Status: waybill.Pending, State: stored.Retrying, Limit: crashRows})
+		if err != nil {
+			return err
+		}
+		rows = append(rows, aside...)
 	}
 	var lost []store.Delivery
 	seen := map[int64]bool{} // a row can change its status between two reads

@@ -258,6 +258,9 @@ func (r *Receiver) limitText(ctx context.Context, flows flowrows.Table, reason f
 	case flow.Order:
 		return "earlier deliveries with " + keys, nil
 	case flow.Deferred:
+		if r.RestsAfterErrors() {
+			return "the wait after a failed or deferred call for " + keys, nil
+		}
 		return "a destination that asked Waybill to slow down for " + keys, nil
 	}
 	return fmt.Sprintf("the %s limit of %s", reason, keys), nil

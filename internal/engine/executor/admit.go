@@ -39,11 +39,11 @@ func (e *Executor) checkQuarantine(r *run) outcome {
 	if e.quarantine == nil {
 		return outcome{}
 	}
-	endTrial, delay := e.quarantine.Admit(e.runs, r.delivery)
+	endTrial, isTrial, delay := e.quarantine.Admit(e.runs, r.delivery)
 	if delay > 0 {
 		return decline(busy, errQuarantine, delay)
 	}
-	r.endTrial = endTrial
+	r.endTrial, r.isTrial = endTrial, isTrial
 	return outcome{}
 }
 

@@ -28,6 +28,7 @@ func (e *Executor) Execute(ctx context.Context, job Job) (recorded <-chan struct
 		outcome = e.run(ctx, r, job.Run)
 	}
 	e.finish(r, outcome)
+	r.doubt = e.weigh(r, r.delivery, outcome)
 	results := e.judge.results(r, r.delivery, outcome, time.Now())
 	return e.record(r, results), nil
 }
@@ -44,9 +45,11 @@ type run struct {
 	expires         time.Time      // by this process's clock; zero if the delivery never expires
 	leaveConnection func()         // frees its place among the store's limited connections
 	endTrial        func(ran bool) // tells the quarantine that the process has survived
+	isTrial         bool           // the quarantine will blame this delivery for a crash
 
 	// The run itself sets these.
 	call          *call           // nil unless further deliveries are part of the run
+	doubt         doubt           // only for an unordered OnMany receiver
 	stopExtending func()          // returns when the lease is no longer extended
 	rollBack      func()          // ends the run's transaction from another goroutine; nil if that isn't possible
 	rolledBack    bool            // rollBack has been called

@@ -47,6 +47,7 @@ type Executor struct {
 
 	slots       *slots
 	isolation   isolation
+	streaks     streaks
 	connections *connections      // nil if the store doesn't limit runs in transactions
 	quarantine  *quarantine.Guard // nil without the option
 	cancels     *cancels
@@ -87,7 +88,7 @@ func New(config Config) *Executor {
 	}
 	e.slots = &slots{shares: newShares(e.config, e.registry)}
 	e.extending = make(chan struct{}, 1)
-	e.isolation.waiting = map[int64]time.Time{}
+	e.isolation.waiting, e.streaks.of = map[int64]time.Time{}, map[receiverKey]*streak{}
 	e.takes = newBatcher(e.takeBatch, e.databaseWorks)
 	e.takesIsolated = newBatcher(e.takeBatchIsolated, e.databaseWorks)
 	e.takes.complete = e.allGathered

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -31,6 +30,9 @@ type result struct {
 	delivery *waybill.Delivery
 	expires  time.Time     // by this process's clock; zero if the delivery never expires
 	limit    int           // the most events that its later calls may have; 0 doesn't change that
+	next     int           // only for the first delivery: the most events that the key's next call may have
+	aside    time.Duration // how long an undecided delivery lets later ones go first
+	keyWaits time.Duration // only for an undecided first delivery: how long the others of its key wait
 	write    *record.Write // nil if the row stays as it is
 }
 
@@ -38,7 +40,9 @@ type result struct {
 func (j judge) results(r *run, first *waybill.Delivery, o outcome, now time.Time) []result {
 	results := []result{{outcome: o, delivery: first, expires: r.expires}}
 	if r.call != nil {
-		results = j.divide(r.receiver, r.call, results[0])
+		results = j.divide(r, results[0])
+	} else {
+		j.spareLastAttempt(r, &results[0])
 	}
 	for i, one := range results {
 		results[i].write = j.write(r.receiver, results, i, now)
@@ -73,16 +77,7 @@ func (j judge) write(receiver *waybill.Receiver, results []result, i int, now ti
 		if i > 0 {
 			return nil // only the first delivery has been claimed, and the others wait behind it
 		}
-		text := one.failure.Text
-		if one.limit > 0 {
-			text += fmt.Sprintf(" (in a call with %d events, which will be split)", len(results))
-		}
-		wait := one.untilExpiry(one.delay, now)
-		ack := store.Ack{Message: d.Claim(), Status: waybill.Pending, Deferred: true, Wait: wait, Error: store.CleanText(text)}
-		if !receiver.Flow.Ordered {
-			ack.Postpone = min(wait, longestPause)
-		}
-		return &record.Write{Ack: ack, Receiver: receiver}
+		return &record.Write{Ack: one.inDoubt(receiver, len(results), now), Receiver: receiver}
 	}
 	return nil // committed or lost
 }

@@ -1,16 +1,33 @@
 package executor
 
 import (
+	"fmt"
+	"math"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/store"
 )
 
 // A delivery only loses an attempt for an error that is known to be its own. If a whole call fails, its deliveries are
-// limited to calls of half the size, until the one at fault is alone and the usual rules apply.
+// limited to calls of half the size, until the one at fault is alone and the usual rules apply. Without order,
+// the smaller calls start at once, because any wait would hold up all the events behind them. That only stops when the
+// destination seems to be down, as run_streak.go explains.
+
+const (
+	// longestRest limits the wait between two calls of a key while its destination seems to be down.
+	longestRest = 2 * time.Second
+	// asideRests limits how many of those waits the events of a failed call sit out.
+	asideRests = 8
+	// spareBackoffs is how long an outage can last without costing a split call's events their last attempt.
+	spareBackoffs = 8
+	// timeoutShare is how much of the timeout a call should use after its size has been limited.
+	timeoutShare = 0.9
+)
 
 // divide gives each delivery of a call its own outcome. whole has the first delivery and the outcome of the run.
-func (j judge) divide(receiver *waybill.Receiver, c *call, whole result) []result {
+func (j judge) divide(r *run, whole result) []result {
+	receiver, c := r.receiver, r.call
 	results := make([]result, 1+len(c.Followers))
 	for i := range results {
 		results[i] = result{outcome: outcome{kind: undecided, took: whole.took}, delivery: whole.delivery}
@@ -21,18 +38,27 @@ func (j judge) divide(receiver *waybill.Receiver, c *call, whole result) []resul
 			results[i].expires = whole.expires.Add(results[i].delivery.DueAt.Sub(whole.delivery.DueAt))
 		}
 	}
-	switch f := whole.failure; {
+	switch f, isDown := whole.failure, !r.doubt.outageSince.IsZero(); {
 	case c.failures != nil:
 		j.divideByReport(receiver, c.failures, whole.outcome, results)
+		if len(c.failures) < len(results) && results[0].limit == 0 {
+			results[0].next = nextLimit(receiver, c, whole.took)
+		}
 	case f == nil, whole.kind == stopped, !c.started.Load(): // nothing is known about the others
 		results[0].outcome = whole.outcome
 	case f.interrupted: // an operator has cancelled one of them, which is no fault of the others
 		results[0].failure = f
-	case whole.onlyWaits(receiver):
+	case whole.onlyWaits(receiver) && receiver.Flow.Ordered: // the others wait behind the first anyway
 		results[0].outcome = whole.outcome
-		for i := 1; i < len(results) && !receiver.Flow.Ordered; i++ { // ordered ones wait behind the first anyway
-			results[i].kind = following
+	case whole.onlyWaits(receiver) && (isDown || !f.mayBeOutage()):
+		for i := range results {
+			if results[i].kind = following; isDown && c.Limit > 0 { // the split that has limited them was in vain
+				results[i].limit = receiver.MaxEvents
+			}
 		}
+		results[0].outcome = whole.outcome
+	case isDown:
+		j.stepAside(r, f, results)
 	default:
 		j.split(receiver, f, results)
 	}
@@ -66,18 +92,76 @@ func (j judge) divideByReport(receiver *waybill.Receiver, failures map[int]*fail
 
 // split is for an error that any of the deliveries may have caused.
 func (j judge) split(receiver *waybill.Receiver, f *failure, results []result) {
-	var wait time.Duration
-	switch {
+	first := &results[0]
+	switch first.failure = f; {
 	case f.Permanent, f.Cancelled, f.unclear:
 	case f.Asked:
-		wait = f.Wait
-	default:
-		wait = receiver.Backoff.Wait(1, j.random())
+		first.delay, first.keyWaits = f.Wait, f.Wait
+	case receiver.Flow.Ordered: // a bad event holds up its key in any case
+		first.delay = receiver.Backoff.Wait(1, j.random())
 	}
-	results[0].failure, results[0].delay = f, wait
 	for i := range results {
 		results[i].limit = half(results)
 	}
+}
+
+// stepAside is for a call that has failed while its destination seems to be down. Its events stay together, and let later
+// ones go first, because a long run of bad events looks just like an outage. They wait for about half of the outage so
+// far, as their backoffs would have. After a round of such calls the key rests, and then tries one event alone, so that a
+// receiver whose events are all bad still uses up their attempts.
+func (j judge) stepAside(r *run, f *failure, results []result) {
+	backoff, first := r.receiver.Backoff, &results[0]
+	rest := min(backoff.Wait(1, j.random()), longestRest)
+	aside := max(2*rest, min(first.endedAt().Sub(r.doubt.outageSince)/2, asideRests*rest, backoff.Max))
+	for i := range results {
+		results[i].aside = aside
+	}
+	if first.failure = f; r.doubt.endsRound {
+		first.limit, first.aside, first.keyWaits = 1, 0, rest
+	}
+}
+
+// spareLastAttempt keeps a brief outage from failing events for good, just because a split has quickly left them alone.
+func (j judge) spareLastAttempt(r *run, one *result) {
+	if r.doubt.splitAt.IsZero() {
+		return
+	}
+	backoff := r.receiver.Backoff
+	if age := one.endedAt().Sub(r.doubt.splitAt); age < spareBackoffs*backoff.Step(1) {
+		one.kind, one.delay = undecided, max(age, backoff.Wait(1, j.random()))
+	}
+}
+
+// nextLimit passes the limit of a call on to the next one, as far as that would not fit into the timeout otherwise.
+// Without it, a backlog would time out at the full size again and again. It returns 0 if any size is likely to fit.
+func nextLimit(receiver *waybill.Receiver, c *call, took time.Duration) int {
+	fits := math.Ceil(float64(1+len(c.Followers)) * timeoutShare * receiver.Timeout.Seconds() / took.Seconds())
+	if c.Limit == 0 || !(fits < float64(receiver.MaxEvents)) {
+		return 0
+	}
+	return max(c.Limit, int(fits))
+}
+
+// inDoubt returns the ack of an undecided delivery that has led a call with the given number of events.
+func (one result) inDoubt(receiver *waybill.Receiver, events int, now time.Time) store.Ack {
+	f := one.failure
+	ack := store.Ack{Message: one.delivery.Claim(), Status: waybill.Pending, Wait: one.untilExpiry(one.delay, now)}
+	// A call that has been deferred for too long stays a deferral, or GiveUpAfter would begin again.
+	isOverdue := f.Outcome(receiver, one.delivery, one.endedAt(), 0).Counts
+	ack.Deferred = f.interrupted || isOverdue || (one.limit == 0 && one.delay == 0 && one.aside == 0)
+	ack.InDoubt = !ack.Deferred
+	if !receiver.Flow.Ordered {
+		ack.Postpone = min(one.untilExpiry(one.keyWaits, now), longestPause)
+	}
+	switch ack.Error = f.Text; {
+	case one.limit == 0:
+	case f.timedOut:
+		ack.Error += fmt.Sprintf(" (in a call with %d events; if calls keep timing out, lower MaxEvents or raise Timeout)", events)
+	default:
+		ack.Error += fmt.Sprintf(" (in a call with %d events, which will be split)", events)
+	}
+	ack.Error = store.CleanText(ack.Error)
+	return ack
 }
 
 // half returns half the size of a call, rounded up.
@@ -92,4 +176,10 @@ func (one result) onlyWaits(receiver *waybill.Receiver) bool {
 // mayBeShared reports whether another event of the call may have caused a failure, for example by using up the time.
 func (f *failure) mayBeShared() bool {
 	return f.unclear || (f.timedOut && !f.Permanent && !f.Cancelled && !f.Deferred && !f.Asked)
+}
+
+// mayBeOutage reports whether the destination may be down, as opposed to having said what should happen next.
+func (f *failure) mayBeOutage() bool {
+	isPlain := !f.Permanent && !f.Cancelled && !f.Asked && !f.Deferred
+	return (isPlain || f.DeferredAs == store.Unavailable) && !f.unclear && !f.interrupted
 }

@@ -35,7 +35,7 @@ func cancelledByTheStop() outcome {
 // 10 s, an outage makes them wait for a minute, and there is no jitter.
 func judged(n int, o outcome, except map[int]error, change func(*run)) string {
 	r := &run{receiver: &waybill.Receiver{Options: waybill.Options{
-		Lane: "default", Flow: &waybill.Flow{}, GiveUpAfter: time.Hour, ExpiresAfter: time.Hour,
+		Lane: "default", Flow: &waybill.Flow{}, MaxEvents: 100, Timeout: 30 * time.Second, GiveUpAfter: time.Hour, ExpiresAfter: time.Hour,
 		Backoff: waybill.Backoff{Base: 10 * time.Second, Max: time.Hour},
 	}}}
 	var all []*waybill.Delivery
@@ -84,12 +84,15 @@ func describe(one result) string {
 		add(!w.IsRelease(), w.Status)
 		add(!w.IsRelease() && w.IsAttempt(), "attempt")
 		add(w.IsRelease() && w.Error != "", "reason")
+		add(w.InDoubt, "doubt")
 		add(w.Ran, "ran")
 		add(w.DeferredAs != "", w.DeferredAs)
 		add(w.Wait > 0, w.Wait)
 		add(w.Postpone > 0, "key:", w.Postpone)
 		add(w.FiresEvent(), "event")
 	}
+	add(one.aside > 0, "aside:", one.aside)
+	add(one.next > 0, "next:", one.next)
 	add(one.limit > 0, "max:", one.limit)
 	return strings.Join(words, " ")
 }
@@ -143,6 +146,14 @@ func TestJudgeACall(t *testing.T) {
 	const ok, halved = "succeeded attempt", " max:2 | - max:2 | - max:2"
 	type except = map[int]error
 	some, timeout := returned(errBad), context.DeadlineExceeded
+	unavailable, parked := returned(waybill.Unavailable(errBad)), "pending unavailable 1m0s"
+	took := func(length time.Duration) outcome { return outcome{kind: succeeded, took: length} }
+	limitedTo := func(size int) func(*run) { return func(r *run) { r.call.Limit = size } }
+	downFor := func(length time.Duration, limit int) func(*run) {
+		return func(r *run) {
+			r.doubt, r.call.Limit = doubt{outageSince: noon.Add(-length), endsRound: limit == 0}, limit
+		}
+	}
 	for name, c := range map[string]struct {
 		outcome outcome
 		except  except
@@ -155,15 +166,30 @@ func TestJudgeACall(t *testing.T) {
 		"refused":             {returned(errBad), nil, func(r *run) { r.call.started.Store(false) }, "pending attempt 10s | - | -"},
 		"stopped":             {cancelledByTheStop(), nil, nil, "release ran | - | -"},
 		"interrupted":         {endedBy(waybill.ErrCancelled, context.Canceled), nil, nil, "pending | - | -"},
-		"an error":            {returned(errBad), nil, nil, "pending 10s key:10s" + halved},
-		"an error, ordered":   {returned(errBad), nil, inOrder, "pending 10s" + halved},
-		"before expiry":       {returned(errBad), nil, expiresSoon, "pending 3s key:3s" + halved},
-		"RetryAfter":          {returned(waybill.RetryAfter(time.Hour)), nil, nil, "pending 1h0m0s key:15m0s" + halved},
-		"Permanent":           {returned(waybill.Permanent(errBad)), nil, nil, "pending" + halved},
-		"unclear":             {returned(waybill.Unavailable(many.Unclear("bad"))), nil, nil, "pending" + halved},
+		"an error":            {returned(errBad), nil, nil, "pending doubt" + halved},
+		"an error, ordered":   {returned(errBad), nil, inOrder, "pending doubt 10s" + halved},
+		"before expiry":       {returned(waybill.RetryAfter(time.Hour)), nil, expiresSoon, "pending doubt 3s key:3s" + halved},
+		"RetryAfter":          {returned(waybill.RetryAfter(time.Hour)), nil, nil, "pending doubt 1h0m0s key:15m0s" + halved},
+		"Permanent":           {returned(waybill.Permanent(errBad)), nil, nil, "pending doubt" + halved},
+		"unclear":             {returned(waybill.Unavailable(many.Unclear("bad"))), nil, nil, "pending doubt" + halved},
 		"Snooze":              {returned(waybill.Snooze(time.Second)), nil, nil, "pending snoozed 1s | pending snoozed 1s | pending snoozed 1s"},
 		"Snooze, ordered":     {returned(waybill.Snooze(time.Second)), nil, inOrder, "pending snoozed 1s | - | -"},
 		"Snooze for too long": {returned(waybill.Snooze(time.Second)), nil, deferredTooLong, "pending 1s key:1s" + halved},
+
+		"Unavailable":          {unavailable, nil, nil, "pending doubt" + halved},
+		"Unavailable, ordered": {unavailable, nil, inOrder, parked + " | - | -"},
+		"Unavailable, down":    {unavailable, nil, downFor(0, 0), parked + " | " + parked + " | " + parked},
+		"Unavailable, down, limited": {
+			unavailable, nil, downFor(0, 3), parked + " max:100 | " + parked + " max:100 | " + parked + " max:100",
+		},
+		"down":              {some, nil, downFor(0, 0), "pending doubt key:2s max:1 | - aside:4s | - aside:4s"},
+		"down for a while":  {some, nil, downFor(20*time.Second, 0), "pending doubt key:2s max:1 | - aside:10s | - aside:10s"},
+		"down for long":     {some, nil, downFor(time.Hour, 0), "pending doubt key:2s max:1 | - aside:16s | - aside:16s"},
+		"down, in a round":  {some, nil, downFor(0, 3), "pending doubt aside:4s | - aside:4s | - aside:4s"},
+		"slow":              {took(27 * time.Second), except{}, nil, ok + " | " + ok + " | " + ok},
+		"limited and slow":  {took(9 * time.Second), except{}, limitedTo(3), ok + " next:9 | " + ok + " | " + ok},
+		"limited, not full": {took(29 * time.Second), except{}, limitedTo(20), ok + " next:20 | " + ok + " | " + ok},
+		"limited and quick": {took(time.Second / 2), except{}, limitedTo(3), ok + " | " + ok + " | " + ok},
 
 		"Except":                    {some, except{1: errBad}, nil, ok + " | pending attempt 10s | " + ok},
 		"Except the first":          {some, except{0: errBad}, nil, "pending attempt 10s | " + ok + " | " + ok},
@@ -171,7 +197,7 @@ func TestJudgeACall(t *testing.T) {
 		"Except the first, ordered": {some, except{0: errBad}, inOrder, "pending attempt 10s | - | -"},
 		"Except a timeout":          {some, except{1: timeout}, nil, ok + " | - max:2 | " + ok},
 		"Except the first's timeout": {
-			some, except{0: timeout}, nil, "pending 10s key:10s max:2 | " + ok + " max:2 | " + ok + " max:2",
+			some, except{0: timeout}, nil, "pending doubt max:2 | " + ok + " max:2 | " + ok + " max:2",
 		},
 		"Except an unclear error": {some, except{2: waybill.Permanent(many.Unclear("bad"))}, nil, ok + " | " + ok + " | - max:2"},
 		"Except, stopped":         {cancelledByTheStop(), except{0: errBad, 2: errBad}, nil, "release ran | " + ok + " | -"},

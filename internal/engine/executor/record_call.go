@@ -54,8 +54,11 @@ func (e *Executor) recordCall(r *run, results []result) bool {
 
 // endingOf leaves out a release and a failure with an event, because those aren't simple acks.
 func endingOf(results []result) calls.Ending {
-	ending := calls.Ending{Outcomes: calls.Outcomes{}}
+	ending := calls.Ending{Outcomes: calls.Outcomes{}, NextLimit: results[0].next}
 	for _, one := range results {
+		if one.aside > 0 {
+			ending.Aside, ending.AsideUntil = append(ending.Aside, one.delivery.ID), results[0].endedAt().Add(one.aside)
+		}
 		if w := one.write; w != nil && !w.IsRelease() && !w.FiresEvent() {
 			ending.Outcomes[one.delivery.ID] = w.Ack
 		}

@@ -31,7 +31,7 @@ func (e *Executor) acked(r *run, one result, ack store.Ack) {
 	case waybill.Cancelled:
 		switch {
 		case one.kind == expired:
-			log.Warn("delivery expired", "expires_after", r.receiver.ExpiresAfter.String())
+			e.failures.Warn("delivery expired", "receiver", d.Receiver, "delivery_id", d.ID, "expires_after", r.receiver.ExpiresAfter.String())
 		case one.kind != undecided && one.failure != nil && one.failure.Cancelled:
 			log.Info("delivery cancelled by its receiver", "error", ack.Error)
 		default:
@@ -47,6 +47,8 @@ func (e *Executor) acked(r *run, one result, ack store.Ack) {
 		log.Debug("delivery snoozed")
 	case ack.DeferredAs == store.Unavailable: // e.outages warns once a minute
 		log.Debug("delivery waits for its destination")
+	case ack.InDoubt:
+		log.Warn("call failed, and its events run again without using up an attempt")
 	case ack.Deferred:
 		log.Warn("delivery deferred")
 	default:

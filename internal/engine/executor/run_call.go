@@ -35,7 +35,7 @@ var errNoResult = errors.New("the receiver or a middleware has panicked, or is s
 
 // gather returns nil if the delivery runs on its own.
 func (e *Executor) gather(r *run) *call {
-	if r.receiver.MaxEvents <= 1 || r.hasExpired() {
+	if r.receiver.MaxEvents <= 1 || r.isTrial || r.hasExpired() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(e.runs, r.delivery.Lease/2)

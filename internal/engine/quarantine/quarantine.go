@@ -84,8 +84,8 @@ func (g *Guard) Start(ctx context.Context, row heartbeat.Row, lanes []string) (s
 func (g *Guard) Report() *store.Trials { return g.trials.report(g.build) }
 
 // Admit returns a delay if a taken delivery has to be released. Otherwise, call end after its run, and say whether its
-// receiver has really run.
-func (g *Guard) Admit(ctx context.Context, d *waybill.Delivery) (end func(ran bool), delay time.Duration) {
+// receiver has really run. A trial must not share its run with other deliveries, whose crash would count as its own.
+func (g *Guard) Admit(ctx context.Context, d *waybill.Delivery) (end func(ran bool), isTrial bool, delay time.Duration) {
 	kind := g.kindOf(d)
 	var r *run
 	if g.trials.isOpen(kind) {
@@ -94,7 +94,7 @@ func (g *Guard) Admit(ctx context.Context, d *waybill.Delivery) (end func(ran bo
 		r = g.trials.begin(kind, ordinary)
 	}
 	if r == nil {
-		return nil, max(delay, turnDelay)
+		return nil, false, max(delay, turnDelay)
 	}
 	var once sync.Once
 	finish := func(ran bool) {
@@ -108,7 +108,7 @@ func (g *Guard) Admit(ctx context.Context, d *waybill.Delivery) (end func(ran bo
 	return func(ran bool) {
 		survived.Stop()
 		finish(ran)
-	}, 0
+	}, r.mode != ordinary, 0
 }
 
 // admitUnproven returns nil if the delivery may not start.

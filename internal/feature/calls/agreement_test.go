@@ -274,7 +274,7 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 			prepare: func(all []change) []change { all[0], all[4] = all[4], all[0]; return all },
 			calls:   "abcde", states: "s1 f1 s1 s1 s1", stored: "acde",
 		},
-		"sorted": {prepare: reverse, calls: "abcde bd b d", states: "s1 f1 s1 s1 s1", stored: "acddde", warnings: 2},
+		"sorted": {prepare: reverse, calls: "abcde bd b d b", states: "s1 f1 s1 s1 s1", stored: "acddde", warnings: 2},
 		"sorted, Permanent": {
 			prepare: reverse, err: waybill.Permanent(errBad),
 			calls: "abcde bd b d", states: "s1 f1 s1 s1 s1", stored: "acddde", warnings: 2,
@@ -318,7 +318,7 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 					}
 				}
 				return waybill.Except(failed)
-			}, waybill.Options{MaxAttempts: 1, Flow: c.flow})
+			}, waybill.Options{MaxAttempts: 1, Flow: c.flow, Backoff: waybill.Backoff{Base: 200 * time.Millisecond}})
 			b.store = stores.SQLite(t).Open(reg)
 			b.fire("abcde")
 			logger, log := logtest.New()

@@ -6,6 +6,9 @@
 // don't have a lease. No relay claims them, because their key has one run at a time, and no cancel deletes them while
 // the claim in their mark holds the leader. So a kill leaves nothing to clean up.
 //
+// A row's call_limit is the size of the largest call that it may be part of. It is set when a whole call has failed or was
+// lost, and marks the row as being in doubt, even if it is the receiver's MaxEvents.
+//
 // After the call, one transaction claims the followers and acknowledges them together with the leader (end.go). Their
 // history has neither enqueued_at nor taken_at, because they used no message and no slot. Whatever measures runs
 // therefore measures calls, except that a cancelled follower counts as a run.
@@ -37,6 +40,9 @@ var feature = sqldb.Feature[statements]{Name: "calls"}
 type Call struct {
 	Leader    waybill.Message
 	Followers []*waybill.Delivery // in order, with the claim that End will give them
+	Limit     int                 // the most events that it was allowed to have, or 0 if that is the receiver's MaxEvents
+	HasAll    bool                // no other delivery of its key was waiting
+	maxEvents int
 }
 
 // writer changes rows in a transaction.

@@ -3,9 +3,14 @@ package calls
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -21,6 +26,13 @@ type Ending struct {
 	Outcomes Outcomes
 	Limited  []int64 // deliveries whose later calls have at most Limit events
 	Limit    int
+
+	// These deliveries leave the key's line until AsideUntil, so that those behind them can run first. They come back
+	// together, and without a limit.
+	Aside      []int64
+	AsideUntil time.Time
+
+	NextLimit int // for the key's next call, if deliveries are waiting for one; 0 doesn't limit it
 }
 
 // End records an ending in one transaction. It returns the outcomes as the history has them. If only the commit
@@ -44,6 +56,9 @@ func (c Call) End(ctx context.Context, st store.Store, ending Ending) (recorded 
 		if err := c.succeedDirectly(w, ending.Outcomes, outcomes); err != nil {
 			return err
 		}
+		if err := c.arrangeLine(w, ending); err != nil {
+			return err
+		}
 		var pending []int64
 		for _, d := range c.Followers {
 			if outcomes[d.ID].Status == waybill.Pending {
@@ -56,6 +71,22 @@ func (c Call) End(ctx context.Context, st store.Store, ending Ending) (recorded 
 		return err
 	})
 	return recorded, err
+}
+
+// arrangeLine applies Aside and NextLimit.
+func (c Call) arrangeLine(w writer, ending Ending) error {
+	_, err := w.change(w.sql.stepAside, ending.Aside,
+		named.Args{"leader": c.Leader.DeliveryID, "until": ending.AsideUntil, "size": c.maxEvents})
+	if err != nil || ending.NextLimit == 0 {
+		return err
+	}
+	last := c.Followers[len(c.Followers)-1]
+	next, err := sqldb.Find(w.ctx, port.Of(w.store).Tables().Planned(), "read the next delivery", scan.One[int64], w.sql.next,
+		named.Args{"receiver": last.Receiver, "key": stored.KeyOf(last.Target).Time(), "after": last.ID})
+	if err == nil {
+		_, err = w.change(w.sql.limitNext, next, named.Args{"size": ending.NextLimit})
+	}
+	return err
 }
 
 func (c Call) claims() named.Args {

@@ -23,27 +23,27 @@ const (
 	// smallestPage is the fewest rows that one statement measures.
 	smallestPage = 16
 	// suspectAfter is how many lost runs suggest that an event of the call crashes its worker. One is usually just a
-	// kill, and with one more, workers would blame the leader.
+	// kill, and with one more, workers would blame the leader. If a call was already in doubt, one is enough.
 	suspectAfter = store.AloneAfter - 1
-	// crashDivisor shrinks calls faster than an error does, because each step costs suspectAfter crashes.
+	// crashDivisor shrinks calls faster than an error does, because each step costs a crash.
 	crashDivisor = 10
 )
 
 // Gather finds and marks the followers of a delivery that was just taken. After an error, the call doesn't have any.
 func Gather(ctx context.Context, st store.Store, receiver *waybill.Receiver, leader *waybill.Delivery) (Call, error) {
 	g := gathering{store: st, db: port.Of(st).Tables(), receiver: receiver, leader: leader}
-	call := Call{Leader: leader.Claim()}
-	if leader.Target == "" { // such deliveries don't wait for each other
-		return call, nil
-	}
+	call := Call{Leader: leader.Claim(), maxEvents: receiver.MaxEvents}
 	if !feature.Knows(g.db, sqldb.Format9) {
 		return call, errOldTables
 	}
-	chosen, err := g.choose(ctx)
+	if leader.Target == "" { // such deliveries don't wait for each other
+		return call, g.giveKeys(ctx)
+	}
+	chosen, err := g.choose(ctx, &call)
 	if err != nil || len(chosen) == 0 {
 		return call, err
 	}
-	if leader.LostRuns >= suspectAfter {
+	if leader.LostRuns >= suspectAfter || (leader.LostRuns > 0 && call.Limit > 0) {
 		return call, g.separate(ctx, chosen)
 	}
 	followers, err := g.withEvents(ctx, chosen)
@@ -78,7 +78,8 @@ func scanCandidate(r scan.Row, c *candidate) error {
 }
 
 // choose returns the rows behind the leader, up to the first one that can't join. That one will lead a later call.
-func (g gathering) choose(ctx context.Context) (chosen []candidate, err error) {
+// It sets the call's Limit and HasAll.
+func (g gathering) choose(ctx context.Context, call *Call) (chosen []candidate, err error) {
 	limit, after, bytes := g.receiver.MaxEvents, g.leader.ID, len(g.leader.Event.Payload)
 	for name, value := range g.leader.Event.Headers {
 		bytes += len(name) + len(value)
@@ -95,13 +96,15 @@ func (g gathering) choose(ctx context.Context) (chosen []candidate, err error) {
 			return nil, err
 		}
 		for _, c := range found {
-			size, bytes, limit, after = size+1, bytes+c.bytes, min(limit, c.limit), c.ID
-			if size > limit || bytes > maxBytes || !g.mayJoin(c) {
+			size, bytes, after = size+1, bytes+c.bytes, c.ID
+			if size > min(limit, c.limit) || bytes > maxBytes || !g.mayJoin(c) {
 				return chosen, nil
 			}
-			chosen = append(chosen, c)
+			if chosen = append(chosen, c); c.limit < limit {
+				limit, call.Limit = c.limit, c.limit
+			}
 		}
-		if len(found) < page {
+		if call.HasAll = len(found) < page; call.HasAll {
 			break
 		}
 	}
@@ -113,16 +116,16 @@ func (g gathering) mayJoin(c candidate) bool {
 	isGathering := !c.notBefore.After(now) && c.DueAt.Sub(now) <= g.receiver.Delay
 	hasExpired := g.receiver.ExpiresAfter > 0 && now.Sub(c.DueAt) >= g.receiver.ExpiresAfter
 	hasSameKey := c.Target == g.leader.Target // two keys can have the same hash
-	return (isGathering || !c.DueAt.After(now)) && hasSameKey && !hasExpired && !c.excluded && c.LostRuns < suspectAfter
+	// A lost call is repeated as it was, because every event that joined it would be a suspect after the next crash.
+	sharesRisk := (g.leader.LostRuns == 0 || c.lastLeader == g.leader.ID) && c.LostRuns < suspectAfter
+	return (isGathering || !c.DueAt.After(now)) && hasSameKey && !hasExpired && !c.excluded && sharesRisk
 }
 
 // separate makes the followers of a lost call run in smaller calls. Otherwise each of them would lead the same crash.
 func (g gathering) separate(ctx context.Context, chosen []candidate) error {
 	rows := []int64{g.leader.ID}
 	for _, c := range chosen {
-		if c.lastLeader == g.leader.ID {
-			rows = append(rows, c.ID)
-		}
+		rows = append(rows, c.ID)
 	}
 	return inTransaction(ctx, g.store, func(w writer) error {
 		if err := w.limit(g.leader.ID, rows[:1], 1); err != nil { // so that its next run doesn't divide them again
@@ -132,7 +135,17 @@ func (g gathering) separate(ctx context.Context, chosen []candidate) error {
 	})
 }
 
-// withEvents reads the events through the store, because a program's wrapper may decrypt them.
+// events reads through the store, because a program's wrapper may decrypt them.
+func (g gathering) events(ctx context.Context, ids []int64) (map[int64]*waybill.Event, error) {
+	events, err := g.store.Events(ctx, store.EventFilter{IDs: ids, Limit: -1})
+	byID := make(map[int64]*waybill.Event, len(events))
+	for _, event := range events {
+		byID[event.ID] = event
+	}
+	return byID, err
+}
+
+// withEvents returns the chosen rows up to the first one whose event the receiver can't take.
 func (g gathering) withEvents(ctx context.Context, chosen []candidate) (followers []*waybill.Delivery, err error) {
 	var ids []int64
 	claimedAt := g.leader.ClaimedAt
@@ -140,13 +153,9 @@ func (g gathering) withEvents(ctx context.Context, chosen []candidate) (follower
 		ids = append(ids, c.Event.ID)
 		claimedAt = clock.Latest(claimedAt, c.ClaimedAt.Add(time.Microsecond)) // a claim never repeats on a row
 	}
-	events, err := g.store.Events(ctx, store.EventFilter{IDs: ids, Limit: -1})
+	byID, err := g.events(ctx, ids)
 	if err != nil {
 		return nil, err
-	}
-	byID := make(map[int64]*waybill.Event, len(events))
-	for _, event := range events {
-		byID[event.ID] = event
 	}
 	for _, c := range chosen {
 		if c.Event = byID[c.Event.ID]; c.Event == nil || g.receiver.Accepts(c.Event) != nil {

@@ -1,8 +1,10 @@
 package calls
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -12,6 +14,24 @@ import (
 )
 
 const idsPerStatement = 1000
+
+// Split is the last failed or lost call that a delivery has shared with others.
+type Split struct {
+	At    time.Time // when that call began; zero if there was none
+	Limit int       // for the delivery's later calls
+}
+
+// LastSplit reads the Split of a delivery.
+func LastSplit(ctx context.Context, st store.Store, delivery int64) (Split, error) {
+	db := port.Of(st).Tables()
+	if !feature.Knows(db, sqldb.Format9) {
+		return Split{}, nil
+	}
+	read := func(r scan.Row, s *Split) error { return r.Scan(scan.Time(&s.At), &s.Limit) }
+	found, err := sqldb.Find(ctx, db.Planned(), "read the delivery's last call", read, feature.SQL(db).lastSplit,
+		named.Args{"id": delivery})
+	return cmp.Or(found...), err
+}
 
 // Leaders returns the leader of each of the deliveries that is a follower in a running call.
 func Leaders(ctx context.Context, st store.Store, deliveries []int64) (map[int64]int64, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
@@ -50,6 +51,7 @@ func setup(t *testing.T, db *stores.Database, options waybill.Options, run answe
 			}
 		}
 		call := b.note(names)
+		bubble.Tick() // some rules ask which of two calls began first
 		if run == nil {
 			return nil
 		}

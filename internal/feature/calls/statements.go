@@ -14,9 +14,12 @@ func IsFollower(table, row string) string {
 }
 
 type statements struct {
-	candidates, leaders       string
-	mark, claim, limit, tried sqldb.Operation // change some of @rows, and return their ids
-	succeed                   sqldb.Operation `sql:"optional"` // claim and ack in one
+	candidates, next, keyless, leaders, lastSplit string
+
+	// These change some of @rows, and return their ids.
+	mark, claim, tried, setKey  sqldb.Operation
+	limit, limitNext, stepAside sqldb.Operation
+	succeed                     sqldb.Operation `sql:"optional"` // claim and ack in one
 }
 
 // dialect has the parts that differ between the databases.
@@ -25,6 +28,7 @@ type dialect struct {
 	byDue           string // the hint for the index of due rows
 	heldAfter       string // selects and sorts the rows of @key with ids above @after
 	inRows          string // the id is one of @rows
+	setTarget       string // to @target, whose digest is @digest
 	eventBytes, now string
 	update          func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation
 	succeed         sqldb.Operation
@@ -40,6 +44,9 @@ const (
 const stillFollows = `status <> 'claimed' AND leader_id = @leader AND leader_claimed_at = @leader_claimed_at
        AND (claimed_at IS NULL OR claimed_at < @claimed_at)`
 
+// isUntried selects rows without a key that no receiver has seen. A key would change the idempotency key of the others.
+const isUntried = `target = '' AND starts = 0 AND last_error = ''`
+
 func (d dialect) statements() *statements {
 	pending := d.delivery + d.byDue + ` WHERE status = 'pending' AND receiver = @receiver AND `
 	ofEvent := func(value string) string {
@@ -48,15 +55,23 @@ func (d dialect) statements() *statements {
 	// A retry or a replay writes rows that only the next claim holds. Later rows of an ordered key must not pass them.
 	// The + 0 keeps the planner from searching the primary key.
 	firstUnheld := `(SELECT min(id + 0) FROM ` + pending + `available_at <= ` + d.now + ` AND target = @target)`
+	// Events in doubt keep to themselves, or a new event would share their next failure.
+	isNewToDoubt := `(call_limit IS NULL AND EXISTS (
+       SELECT 1 FROM ` + d.delivery + ` WHERE id = @leader AND call_limit IS NOT NULL AND leader_id IS NOT NULL))`
 	return &statements{
 		candidates: `
 SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,
        claimed_by, claimed_at, starts - attempts, COALESCE(` + ofEvent(d.eventBytes) + `, 0), ` + ofEvent(`not_before`) + `,
        COALESCE(call_limit, @size), COALESCE((SELECT call_limit FROM ` + d.delivery + ` WHERE id = @leader), @size),
        COALESCE(leader_id, 0),
-       cancelled_at IS NOT NULL OR ` + IsFollower(d.delivery, `d`) + ` OR (@ordered AND COALESCE(id > ` + firstUnheld + `, false))
+       cancelled_at IS NOT NULL OR ` + IsFollower(d.delivery, `d`) + `
+       OR CASE WHEN @ordered THEN COALESCE(id > ` + firstUnheld + `, false) ELSE ` + isNewToDoubt + ` END
   FROM (SELECT * FROM ` + pending + d.heldAfter + ` LIMIT @page) AS d
  ORDER BY available_at, id`,
+
+		next: `SELECT id FROM ` + pending + d.heldAfter + ` LIMIT 1`,
+
+		lastSplit: `SELECT leader_claimed_at, call_limit FROM ` + d.delivery + ` WHERE id = @id AND call_limit IS NOT NULL`,
 
 		leaders: `SELECT id, leader_id FROM ` + d.delivery + ` AS d WHERE ` + d.inRows + ` AND ` + IsFollower(d.delivery, `d`),
 
@@ -76,6 +91,19 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 		succeed: d.succeed,
 
 		limit: d.update(`call_limit = @size`, `leader_id = @leader`, sqldb.AwaitLocked),
+
+		limitNext: d.update(`call_limit = @size`, `status <> 'claimed' AND COALESCE(call_limit > @size, true)`, sqldb.SkipLocked),
+
+		// Claims don't search the past for rows that have become due.
+		stepAside: d.update(`available_at = CASE WHEN @until > `+d.now+` THEN @until ELSE `+d.now+` END, call_limit = @size`,
+			`status <> 'claimed' AND leader_id = @leader`, sqldb.AwaitLocked),
+
+		keyless: `
+SELECT id, event_id, COALESCE(` + ofEvent(d.eventBytes) + `, 0)
+  FROM (SELECT * FROM ` + pending + d.heldAfter + ` LIMIT @page) AS d
+ WHERE ` + isUntried + ` ORDER BY id`,
+
+		setKey: d.update(d.setTarget+`, available_at = `+d.now, `status <> 'claimed' AND `+isUntried, sqldb.SkipLocked),
 
 		// A pending row has the start of its last run, by which package deferral wakes it after an outage.
 		tried: d.update(`taken_at = claimed_at`, `leader_id = @leader AND taken_at IS NULL`, sqldb.AwaitLocked),

@@ -105,13 +105,16 @@ func TestOptionsAndResults(t *testing.T) {
 			calls: "ab d", states: "s1 s1 p0 s1",
 		},
 
-		"error":          {run: ifHas("c", errBad), everyStore: true, calls: "abcd ab cd c d", states: "s1 s1 f1 s1"},
+		"error":          {run: ifHas("c", errBad), everyStore: true, calls: "abcd ab cd c d c", states: "s1 s1 f1 s1"},
 		"error, ordered": {options: inOrder, run: ifHas("c", errBad), everyStore: true, calls: "abcd ab cd c", states: "s1 s1 f1 p0"},
 		"error, SkipFailed": {
 			options: options{Flow: &waybill.Flow{Key: byKey, Ordered: true, SkipFailed: true}, MaxAttempts: 2},
 			run:     ifHas("a", errBad), calls: "abcd ab a a b cd", states: "f2 s1 s1 s1",
 		},
-		"Backoff":    {options: options{Backoff: waybill.Backoff{Base: time.Hour}}, run: atFirst(errBad), calls: "abcd", states: "p0 p0 p0 p0"},
+		"Backoff": {options: options{Backoff: waybill.Backoff{Base: time.Hour}}, run: atFirst(errBad), calls: "abcd ab cd", states: allSucceed},
+		"Backoff, ordered": {
+			options: options{Backoff: waybill.Backoff{Base: time.Hour}, Flow: ordered()}, run: atFirst(errBad), calls: "abcd", states: "p0 p0 p0 p0",
+		},
 		"RetryAfter": {run: atFirst(waybill.RetryAfter(time.Hour)), calls: "abcd", states: "p0 p0 p0 p0"},
 		"Permanent":  {run: ifHas("b", waybill.Permanent(errBad)), calls: "abcd ab a b cd", states: "s1 f1 s1 s1"},
 		"Cancel":     {run: ifHas("b", waybill.Cancel(nil)), calls: "abcd ab a b cd", states: "s1 c1 s1 s1"},
@@ -130,7 +133,7 @@ func TestOptionsAndResults(t *testing.T) {
 		},
 		"Snooze":               {run: atFirst(waybill.Snooze(time.Second)), calls: "abcd abcd", states: allSucceed},
 		"Defer":                {run: atFirst(waybill.Defer(time.Second)), calls: "abcd abcd", states: allSucceed},
-		"Unavailable":          {run: atFirst(waybill.Unavailable(errBad)), wait: time.Second, calls: "abcd", states: "p0 p0 p0 p0"},
+		"Unavailable":          {run: ifHas("c", waybill.Unavailable(errBad)), wait: time.Second, calls: "abcd ab cd c d", states: "s1 s1 p0 s1"},
 		"Unavailable, ordered": {options: inOrder, run: atFirst(waybill.Unavailable(errBad)), wait: 5 * time.Second, calls: "abcd abcd", states: allSucceed},
 		"GiveUpAfter": {
 			options: options{GiveUpAfter: time.Millisecond, Flow: ordered()}, run: ifHas("c", waybill.Snooze(100*time.Millisecond)),
@@ -147,7 +150,7 @@ func TestOptionsAndResults(t *testing.T) {
 			run: atFirst(errors.Join(waybill.Except(map[int]error{1: errBad}), errBad)), calls: "abcd ab cd", states: allSucceed,
 		},
 		"Except after one event has used up the time": {
-			options: options{Timeout: 300 * time.Millisecond}, run: hangsAt('b'), calls: "abcd bc b c d", states: "s1 f1 s1 s1",
+			options: options{Timeout: 300 * time.Millisecond}, run: hangsAt('b'), calls: "abcd bc b c d b", states: "s1 f1 s1 s1",
 		},
 		"Except after the whole request has timed out": {
 			options: options{Timeout: 300 * time.Millisecond, Flow: ordered()}, calls: "abcd ab cd c", states: "s1 s1 f1 p0",

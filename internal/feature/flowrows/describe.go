@@ -166,7 +166,7 @@ func waitOf(states []State, rows []RuleRow, held int64, now time.Time) (wait flo
 		case s.Waits == flow.Rate:
 			wait = flow.Wait{Reason: s.Waits, Until: clock.Latest(s.TurnAt, s.nextRun(rows, now))}
 		case s.Waits == flow.Deferred:
-			wait = flow.Wait{Reason: s.Waits, Until: s.Deferred}
+			wait = flow.Wait{Reason: s.Waits, Until: s.Deferred, InCalls: RulesOf(rows).MaxEvents > 1 && !RulesOf(rows).Ordered}
 		case s.Waits == flow.Running && s.Head != 0 && held > 0:
 			wait = flow.Wait{Reason: flow.Order, Delivery: s.Head}
 		case s.Waits == flow.Order, s.Waits == flow.Failed:

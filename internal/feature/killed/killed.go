@@ -34,9 +34,6 @@ const (
 	// slowest is how long a check may take, or be late. After a slower one the count starts again, because whatever has
 	// delayed this process can have delayed the withdrawal too.
 	slowest = 500 * time.Millisecond
-	// earlyRuns is how many lost runs of one delivery are freed. Without it, a worker that crashes in a loop would fail
-	// the innocent deliveries beside the cause within a minute.
-	earlyRuns = 2
 	// knownFor is how long the watcher uses its list of processes.
 	knownFor = 2 * time.Second
 )
@@ -180,26 +177,4 @@ func (w *Watcher) endLeases(ctx context.Context, ended port.Ended) error {
 		}
 	}
 	return nil
-}
-
-// endLeasesOf only changes leases, so relays of every release then claim the rows as expired.
-func (w *Watcher) endLeasesOf(ctx context.Context, p store.Process, status waybill.Status, now time.Time) error {
-	held, err := w.store.Deliveries(ctx, store.Filter{Status: status, Limit: -1})
-	var ids []int64
-	for _, d := range held {
-		if d.ClaimedBy == p.ID && d.LeaseEndsAt.After(now) && (status == waybill.Queued || d.LostRuns < earlyRuns) {
-			ids = append(ids, d.ID)
-		}
-	}
-	if len(ids) == 0 {
-		return err
-	}
-	w.log.Warn("a process was killed, so its deliveries are enqueued again", "process", p.ID, "deliveries", len(ids))
-	rows, err := w.store.Lookup(ctx, ids)
-	for _, row := range rows {
-		if err == nil && row.ClaimedBy == p.ID {
-			_, err = w.store.Extend(ctx, row.Message, 0)
-		}
-	}
-	return err
 }

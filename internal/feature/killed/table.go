@@ -15,6 +15,8 @@ import (
 type statements struct {
 	// lowerLostRuns leaves delivery @id with at most @lost lost runs, unless it is running.
 	lowerLostRuns string
+	// setAside makes the running delivery @id pending until its lease would have expired. The run stays a lost one.
+	setAside string
 }
 
 var feature = sqldb.Feature[statements]{Name: "recovery after a kill"}

@@ -160,5 +160,6 @@ type Wait struct {
 	Delivery int64     // Order and Failed: the delivery before
 	Until    time.Time // Rate and Deferred
 	Behind   int64     // held deliveries of the key; only from flowrows.Table.Wait
+	InCalls  bool      // Deferred: a failed call of waybill.OnMany may be the cause; only from flowrows.Table.Wait
 	Pause    *Pause    // of the key, if one is in force, whatever the reason is; only from flowrows.Table.Wait
 }

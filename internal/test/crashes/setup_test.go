@@ -63,6 +63,8 @@ type options struct {
 	taskTypes   bool // the kinds are types in one queue
 	oldRelay    bool // it doesn't report its limit
 	maxLostRuns int
+	inCalls     bool // videos go to an OnMany receiver; it needs sqlite
+	oneVideo    bool // videos have a concurrency of 1; it needs sqlite
 }
 
 // testBundle is a site that sends a mail every 3 seconds.
@@ -192,6 +194,13 @@ func (p *process) Release(ctx context.Context, claims []waybill.Message, delay t
 	return p.Store.Release(ctx, claims, delay)
 }
 
+func (p *process) Transaction(ctx context.Context, isolation string, f port.TxFunc) error {
+	if p.ctx.Err() != nil {
+		return errDead
+	}
+	return p.Store.Transaction(ctx, isolation, f)
+}
+
 // kill needs the bundle's lock.
 func (p *process) kill() {
 	if p.ctx.Err() == nil {
@@ -227,6 +236,22 @@ func (p *process) receive(_ context.Context, d *waybill.Delivery) error {
 	return nil
 }
 
+type jobNumber int
+
+// receiveMany runs the jobs that kill first, so that none of a fatal call counts as done.
+func (p *process) receiveMany(ctx context.Context, _ []jobNumber) error {
+	all := waybill.DeliveriesFrom(ctx)
+	p.b.mu.Lock()
+	fatal := slices.IndexFunc(all, func(d *waybill.Delivery) bool { return p.b.jobOf(d.Event).kills })
+	p.b.mu.Unlock()
+	for _, d := range slices.Concat(all[max(fatal, 0):], all[:max(fatal, 0)]) {
+		if err := p.receive(ctx, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (b *testBundle) jobOf(event *waybill.Event) *job {
 	i, err := strconv.Atoi(string(event.Payload))
 	b.check(err)
@@ -238,8 +263,18 @@ func (b *testBundle) registry(p *process) *waybill.Registry {
 	if p.good {
 		long.Timeout *= 2 // other options make it another build
 	}
-	for _, kind := range []string{"mail", "thumb", "video"} {
+	for _, kind := range []string{"mail", "thumb"} {
 		reg.Add(waybill.Receiver{Key: kind, Event: kind, Options: long, Run: p.receive})
+	}
+	videos := long
+	if b.oneVideo {
+		videos.Flow = &waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}
+	}
+	if b.inCalls {
+		waybill.Declare[jobNumber](reg, "video")
+		waybill.OnMany(reg, "video", p.receiveMany, videos)
+	} else {
+		reg.Add(waybill.Receiver{Key: "video", Event: "video", Options: videos, Run: p.receive})
 	}
 	if b.taskTypes {
 		typeOf := func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {

@@ -226,7 +226,10 @@ func describeWait(now *read.Overview, d *Explained) (why, fix string) {
 		}
 		return why, command.Limits(d.Receiver)
 	case flow.Deferred:
-		why = "the destination asked Waybill to wait, so all deliveries with this key are postponed until " + now.UTC(wait.Until)
+		if why = "the destination asked Waybill to wait"; wait.InCalls {
+			why = "the last call with this key failed or was deferred"
+		}
+		why += ", so all deliveries with this key are postponed until " + now.UTC(wait.Until)
 		return why, command.RetryKeyNow(d.Receiver, d.Target)
 	case flow.Share:
 		return due + " and is waiting because its key is already using its fair share of the slots", command.Running

@@ -1,0 +1,52 @@
+package crashes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill/ops"
+)
+
+func TestADeadRunDoesNotKeepOthersWaiting(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		options
+		before, mostKills int
+	}{
+		"a concurrency of 1":         {options{oneVideo: true}, 3, 3},
+		"OnMany":                     {options{inCalls: true}, 25, 4},
+		"OnMany, first of its call":  {options{inCalls: true}, 0, 3},
+		"OnMany with the quarantine": {options{inCalls: true, quarantine: true}, 25, 5},
+		"OnMany in a single process": {options{inCalls: true, joined: true}, 25, 4},
+	} {
+		c.sqlite = true
+		scenario(t, name, c.options, func(b *testBundle) {
+			b.fire(c.before, video(time.Millisecond))
+			b.fire(1, poison)
+			b.fire(60-c.before, video(time.Millisecond))
+			b.start(1)
+			b.wantVideosWithin(time.Minute)
+			b.wantEverHeld("")
+			if kills := b.killCount(); kills > c.mostKills {
+				b.Errorf("%d kills, want at most %d", kills, c.mostKills)
+			}
+		})
+	}
+}
+
+func TestTheStatusNamesASuspectThatIsSetAside(t *testing.T) {
+	t.Parallel()
+	scenario(t, "OnMany", options{inCalls: true, sqlite: true}, func(b *testBundle) {
+		b.fire(1, poison)
+		b.fire(5, video(time.Millisecond))
+		b.start(1)
+		b.pass(time.Minute)
+		report, err := ops.Status(b.ctx, b.store, nil)
+		b.check(err)
+		if text := fmt.Sprintf("%+v", report.Problems); !strings.Contains(text, "Delivery 1 has lost 3 runs") {
+			b.Errorf("the problems are %s", text)
+		}
+	})
+}
