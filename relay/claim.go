@@ -56,6 +56,7 @@ func (r *Relay) claim(ctx context.Context, from store.Store, room int) (rows []s
 	err = claim(request)
 	r.lane.extra = r.lane.extra.after(rows)
 	r.expiry.follow(rows)
+	r.expiry.noteStale(rows, room)
 	return rows, err
 }
 

@@ -2,7 +2,9 @@ package relay
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/record"
@@ -13,6 +15,27 @@ import (
 type expiry struct {
 	receivers map[string]*expiring // nil if there are none
 	refused   bool                 // the database didn't accept the last cancellations
+	failedAt  time.Time            // when a transaction with a claim and its cancellations last failed
+	stale     int                  // how many rows the last claim had, if it was full and all of them had expired
+}
+
+// expiring is a receiver with ExpiresAfter.
+type expiring struct {
+	after   time.Duration
+	hasFlow bool
+	margin
+
+	droppedAt   time.Time // when this relay last cancelled one of its rows
+	loggedAt    time.Time
+	unlogged    int   // expiries since then
+	lastExpired int64 // among them
+}
+
+func (e *expiring) timeLeft(row store.Claimed) time.Duration {
+	if row.DueAt.IsZero() { // the store doesn't tell
+		return e.after
+	}
+	return row.DueAt.Add(e.after).Sub(row.ClaimedAt)
 }
 
 func newExpiry(registry *waybill.Registry, lane string) (e expiry) {
@@ -33,44 +56,95 @@ func (e expiry) isTooLate(row store.Claimed) bool {
 	return receiver != nil && (row.TooLate || receiver.timeLeft(row) <= 0)
 }
 
-// cancelExpired cancels the rows that have expired, and returns the others. It also returns those that it couldn't
-// cancel, for example without a grant, because a worker checks the expiry too.
-func (r *Relay) cancelExpired(ctx context.Context, rows []store.Claimed) (rest []store.Claimed) {
-	if !slices.ContainsFunc(rows, r.expiry.isTooLate) {
-		return rows
-	}
-	var late []store.Claimed
-	var acks []store.Ack
+// cancellations are the rows of a claim that were too late, and what has become of them.
+type cancellations struct {
+	rows    []store.Claimed
+	acks    []store.Ack
+	results []store.AckResult
+}
+
+// cancel cancels the rows that are too late, and returns the others.
+func (e expiry) cancel(ctx context.Context, in store.Store, rows []store.Claimed) (rest []store.Claimed, c cancellations, err error) {
 	for _, row := range rows {
-		if r.expiry.isTooLate(row) {
-			late, acks = append(late, row), append(acks, record.Expiry(row.Message, r.expiry.receivers[row.Receiver].after))
+		if e.isTooLate(row) {
+			c.rows, c.acks = append(c.rows, row), append(c.acks, e.receivers[row.Receiver].ack(row))
 		} else {
 			rest = append(rest, row)
 		}
 	}
-	results, err := r.store.Ack(context.WithoutCancel(ctx), acks)
+	if len(c.acks) > 0 {
+		c.results, err = in.Ack(ctx, slices.Clone(c.acks))
+	}
+	return rest, c, err
+}
+
+func (e *expiring) ack(row store.Claimed) store.Ack {
+	left := e.timeLeft(row)
+	if left <= 0 || row.DueAt.IsZero() {
+		return record.Expiry(row.Message, e.after)
+	}
+	age := (e.after - left).Truncate(time.Millisecond)
+	if age > time.Second {
+		age = age.Truncate(time.Second)
+	}
+	ack := record.Expiry(row.Message, age) // earlier releases recognize an expiry by the beginning of its text
+	ack.Error += fmt.Sprintf(", and was cancelled early because the rest of its %s seemed too short to get through the queue", e.after)
+	return ack
+}
+
+// cancelExpired cancels the rows that have expired, and returns the others. It also returns those that it couldn't
+// cancel, for example without a grant, because a worker checks the expiry too.
+func (r *Relay) cancelExpired(ctx context.Context, rows []store.Claimed) []store.Claimed {
+	if !slices.ContainsFunc(rows, r.expiry.isTooLate) {
+		return rows
+	}
+	rest, cancelled, err := r.expiry.cancel(context.WithoutCancel(ctx), r.store, rows)
 	if err != nil && !r.expiry.refused {
 		r.log.Warn("expired deliveries not cancelled, so they are left to the workers", "error", err)
 	}
 	if r.expiry.refused = err != nil; r.expiry.refused {
 		return rows
 	}
-	for i, row := range late {
-		switch results[i] {
-		case store.Busy:
+	r.reportCancelled(cancelled)
+	for i, row := range cancelled.rows {
+		if cancelled.results[i] == store.Busy {
 			rest = append(rest, row)
+		}
+	}
+	return rest
+}
+
+// reportCancelled counts cancellations that are committed.
+func (r *Relay) reportCancelled(c cancellations) {
+	for i, row := range c.rows {
+		receiver := r.expiry.receivers[row.Receiver]
+		receiver.droppedAt = time.Now()
+		switch c.results[i] {
 		case store.Cancelled:
 			r.tally.Add(store.Tally{Receiver: row.Receiver, Cancelled: 1})
 		case store.Recorded:
-			r.log.Warn("delivery expired", "delivery_id", row.DeliveryID, "receiver", row.Receiver,
-				"expires_after", r.expiry.receivers[row.Receiver].after.String())
-			r.tally.Add(record.Tally(row.Receiver, acks[i]))
+			receiver.unlogged, receiver.lastExpired = receiver.unlogged+1, row.DeliveryID
+			r.tally.Add(record.Tally(row.Receiver, c.acks[i]))
 			if r.config.Hooks.Expired != nil {
 				r.config.Hooks.Expired(r.config.Lane, row)
 			}
 		}
 	}
-	return rest
+	r.logExpired(expiryLogGap)
+}
+
+// expiryLogGap keeps a stale backlog from flooding the log.
+const expiryLogGap = 10 * time.Second
+
+// logExpired writes one line for all new expiries of each receiver whose last line is at least gap old.
+func (r *Relay) logExpired(gap time.Duration) {
+	for key, e := range r.expiry.receivers {
+		if e.unlogged > 0 && time.Since(e.loggedAt) >= gap {
+			r.log.Warn("delivery expired", "deliveries", e.unlogged, "delivery_id", e.lastExpired, "receiver", key,
+				"expires_after", e.after.String())
+			e.unlogged, e.loggedAt = 0, time.Now()
+		}
+	}
 }
 
 // extraClaims limits the claims in a row that leave out other receivers, so that a stale backlog doesn't stop the lane.

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -14,40 +15,34 @@ import (
 // expire. They use up the limit and then expire in the queue, so nothing runs at all. A fixed margin doesn't solve that,
 // because a queue can take a millisecond or ten seconds. So the relay follows one old row at a time. Only when such a row
 // has expired in the queue does it ask claims to give up on the rows that have too little time left for that wait.
+//
+// That margin cancels work which might have succeeded, so it has to go away again. Only the waits of rows that workers
+// have taken count as evidence. The relay's own cancellations don't, because any margin causes some.
 
 const (
 	followGap = time.Second // between two lookups of a followed row
 	// shortestWindow leaves workers enough messages even if they only poll their queue once a second.
 	shortestWindow = 2 * time.Second
+	// cautiousFor is how long the margin allows for varying waits after a row has expired in the queue.
+	cautiousFor = time.Minute
 )
 
-// expiring is a receiver with ExpiresAfter.
-type expiring struct {
-	after   time.Duration
-	hasFlow bool
-
+// margin is what a relay has learned about the wait of a receiver's rows in the queue.
+type margin struct {
 	followed         store.Claimed // zero if there is none
 	sentAt, lookedAt time.Time
 
-	minTimeLeft time.Duration // see store.ClaimRequest
-	neededAt    time.Time     // when the last row was too late
+	minTimeLeft time.Duration    // see store.ClaimRequest
+	waits       [4]time.Duration // of the last followed rows, newest first
+	measuredAt  time.Time        // when the newest of them was added
+	expiredAt   time.Time        // when a followed row last expired in the queue
 }
 
-func (e *expiring) timeLeft(row store.Claimed) time.Duration {
-	if row.DueAt.IsZero() { // the store doesn't tell
-		return e.after
-	}
-	return row.DueAt.Add(e.after).Sub(row.ClaimedAt)
-}
-
-// follow notes the rows of a claim. Rows that have most of their time left cost no lookup.
+// follow notes the rows of a claim. Without a margin, rows that have most of their time left cost no lookup.
 func (e expiry) follow(rows []store.Claimed) {
 	for _, row := range rows {
-		switch r := e.receivers[row.Receiver]; {
-		case r == nil:
-		case e.isTooLate(row):
-			r.neededAt = time.Now()
-		case r.followed.DeliveryID == 0 && r.timeLeft(row) < r.after/2+r.minTimeLeft:
+		r := e.receivers[row.Receiver]
+		if r != nil && !e.isTooLate(row) && r.followed.DeliveryID == 0 && (r.minTimeLeft > 0 || r.timeLeft(row) < r.after/2) {
 			r.followed, r.sentAt, r.lookedAt = row, time.Now(), time.Now()
 		}
 	}
@@ -56,8 +51,9 @@ func (e expiry) follow(rows []store.Claimed) {
 // lookAtFollowed ignores an error, because the claim after it reports a database that is down.
 func (r *Relay) lookAtFollowed(ctx context.Context) {
 	for _, e := range r.expiry.receivers {
-		if r.expiry.refused || time.Since(e.neededAt) > max(e.after, time.Minute) {
+		if r.expiry.refused || time.Since(e.measuredAt) > max(e.after, cautiousFor) {
 			e.minTimeLeft = 0
+			clear(e.waits[:])
 		}
 		if e.followed.DeliveryID == 0 || time.Since(e.lookedAt) < followGap {
 			continue
@@ -74,21 +70,40 @@ func (r *Relay) lookAtFollowed(ctx context.Context) {
 	}
 }
 
-// learn takes the followed row after a worker has taken it. It allows for twice that row's wait, because waits vary.
+// learn takes the followed row after a worker has taken it.
 func (e *expiring) learn(row waybill.Row) {
-	wait, left := row.TakenAt.Sub(row.EnqueuedAt), e.timeLeft(e.followed)
-	hasExpired := wait >= left || (row.Status == waybill.Cancelled && left <= flow.OldMargin(e.after))
-	if hasExpired && wait < e.after { // a longer wait is an outage, in which no other row would have done better
-		e.minTimeLeft = max(e.minTimeLeft, flow.OldMargin(e.after), min(2*wait, wait+(e.after-wait)/2))
-		e.neededAt = time.Now()
+	wait, left := max(row.TakenAt.Sub(row.EnqueuedAt), 0), e.timeLeft(e.followed)
+	if wait >= e.after { // that is an outage, in which no other row would have done better
+		return
+	}
+	earlier := slices.Max(e.waits[:])
+	copy(e.waits[1:], e.waits[:])
+	e.waits[0], e.measuredAt = wait, time.Now()
+	switch {
+	case wait >= left, row.Status == waybill.Cancelled && left <= flow.OldMargin(e.after):
+		// A single long wait may be the restart of a worker, which says nothing about the next row.
+		e.minTimeLeft, e.expiredAt = max(e.minTimeLeft, e.allowFor(min(wait, earlier))), time.Now()
+	case time.Since(e.expiredAt) < cautiousFor:
+		e.minTimeLeft = min(e.minTimeLeft, e.allowFor(slices.Max(e.waits[:])))
+	default: // from now on, it only gives up on rows that can't make it
+		e.minTimeLeft = min(e.minTimeLeft, wait)
 	}
 }
 
+// allowFor returns the margin for a wait. That is about twice as long, because waits vary.
+func (e *expiring) allowFor(wait time.Duration) time.Duration {
+	return max(flow.OldMargin(e.after), min(2*wait, wait+(e.after-wait)/2))
+}
+
+// minTimeLeft lists the receivers that have a margin, or whose rows are being dropped.
 func (e expiry) minTimeLeft() (byReceiver map[string]time.Duration) {
-	if e.receivers != nil {
-		byReceiver = map[string]time.Duration{}
-	}
 	for key, r := range e.receivers {
+		if e.refused || (r.minTimeLeft == 0 && !r.isDropping()) {
+			continue
+		}
+		if byReceiver == nil {
+			byReceiver = map[string]time.Duration{}
+		}
 		byReceiver[key] = r.minTimeLeft
 	}
 	return byReceiver

@@ -246,6 +246,7 @@ func (r *Relay) Run(ctx context.Context) error {
 
 	r.log.Info("relay started", "queue", r.queue.name)
 	r.pollAndWait(ctx)
+	r.logExpired(0)
 	r.events.running.Wait()
 	return nil
 }
@@ -258,6 +259,7 @@ func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
 	r.services.CreateDue(ctx)
 	before := r.enqueued
 	finished, err := r.pollAll(ctx, limit)
+	r.logExpired(0)
 	r.events.running.Wait()
 	if finished {
 		r.cleanUp(ctx)
@@ -293,7 +295,7 @@ func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err erro
 		}
 		total += claimed
 		keysWait := claimed > 0 && !r.lane.again.at.IsZero() // they continue if their runs have ended
-		if (!more && !keysWait) || (limit > 0 && total == limit) {
+		if (!more && !keysWait) || (limit > 0 && total >= limit) {
 			return true, nil
 		}
 	}
@@ -304,6 +306,7 @@ func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err erro
 // more rows that can be moved at once.
 func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, err error) {
 	r.full = fullQueue{}
+	r.logExpired(expiryLogGap)
 	if err := r.readLane(ctx); err != nil || len(r.lane.receivers) == 0 {
 		return 0, false, err
 	}
@@ -320,11 +323,16 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	}
 	if r.inTransaction() {
 		if claimed, done, err := r.moveInTx(ctx, room); done {
-			return claimed, claimed == room || r.lane.again.now, err
+			return claimed, claimed >= room || r.lane.again.now, err
 		}
 	}
 	if ctx.Err() != nil {
 		return 0, false, nil
+	}
+	if r.dropsInBulk() {
+		if claimed, done, err := r.dropAndMove(ctx, room); done {
+			return claimed, claimed >= room || r.lane.again.now, err
+		}
 	}
 	// A claim that was sent is finished, because its rows have to be released if ctx ends.
 	rows, err := r.claim(context.WithoutCancel(ctx), r.store, room)

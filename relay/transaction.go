@@ -25,7 +25,7 @@ func (r *Relay) inTransaction() bool {
 	possible := r.queue.txEnqueuer != nil && !r.joint.otherDatabase
 	// While the pool is full, a transaction can wait behind a slow targets function. Two separate steps don't.
 	poolFull := !r.port.PoolFullSince().IsZero()
-	return possible && !poolFull && !r.queueDown && !time.Now().Before(r.joint.retryAt)
+	return possible && !poolFull && !r.queueDown && !r.expiry.hasJustFailed() && !time.Now().Before(r.joint.retryAt)
 }
 
 // moveInTx claims and enqueues in one transaction, for a queue in the same database. If
@@ -35,12 +35,13 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 	ctx = context.WithoutCancel(ctx)
 	lane := r.lane
 	var rows []store.Claimed
+	var dropped cancellations
 	var refused error
 	err = r.port.RelayTransaction(ctx, func(ctx context.Context, tx any, in store.Store) (err error) {
 		// The store may call this function again.
 		r.lane = lane
 		refused = nil
-		if rows, err = r.claim(ctx, in, room); err != nil {
+		if rows, dropped, err = r.claimAndCancel(ctx, in, room); err != nil {
 			return err
 		}
 		if healthy, _ := r.splitOffEnding(rows); len(healthy) > 0 {
@@ -55,10 +56,15 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 		r.lane = lane
 		r.jointFailed(refused)
 		return 0, false, nil
+	case err != nil && r.expiry.minTimeLeft() != nil:
+		r.lane = lane
+		r.bulkFailed(err)
+		return 0, false, nil
 	case err != nil:
 		return 0, true, r.databaseError(err)
 	}
 	r.joint.failures = 0
+	r.reportCancelled(dropped)
 	healthy, ending := r.splitOffEnding(rows)
 	var queued []waybill.Message
 	if len(healthy) > 0 {
@@ -66,7 +72,7 @@ func (r *Relay) moveInTx(ctx context.Context, room int) (claimed int, done bool,
 	}
 	late, lateErr := r.enqueue(ctx, messagesOf(r.cancelExpired(ctx, r.failCrashing(ctx, ending))))
 	r.count(append(queued, late...))
-	return len(rows), true, errors.Join(err, lateErr)
+	return len(rows) + len(dropped.rows), true, errors.Join(err, lateErr)
 }
 
 // splitOffEnding separates the rows that the relay ends itself from those that it enqueues.

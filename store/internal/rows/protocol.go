@@ -42,7 +42,7 @@ func (c Claims) Claim(claimer Claimer, request store.ClaimRequest) ([]store.Clai
 	case c.Turns == nil:
 		return claimer.Plain(request)
 	}
-	return c.KeepCommitted(c.Turns.Claim(claimer, request))
+	return c.KeepCommitted(c.Turns.Claim(claimer, request, c.InTx))
 }
 
 // KeepCommitted ends a claim of several statements. If a later statement has failed, it returns the rows of the

@@ -42,6 +42,7 @@ type key struct {
 	blocked bool  // by a failed head
 	next    []Row // the rows that may be claimed, in order
 	behind  bool  // the key may have further rows
+	readTo  int64 // if it isn't zero, next lacks the held rows after this id
 }
 
 // wake gives the key a turn, and keeps its place if it has one.
@@ -92,6 +93,16 @@ func (k *key) from() From {
 	return From{k.Key, k.From}
 }
 
+// noteRead takes the answer to a read of at most that many held rows.
+func (k *key) noteRead(held []Row, most int) {
+	k.behind, k.readTo = len(held) == most, 0
+	for _, row := range held {
+		if k.behind {
+			k.readTo = max(k.readTo, row.ID)
+		}
+	}
+}
+
 // look finds the rows that the key may claim. rows has its claimed rows and its head. held are its
 // first held rows.
 func (k *key) look(r flowrows.Rules, slots int, rows map[int64]Row, held []Row) {
@@ -102,12 +113,17 @@ func (k *key) look(r flowrows.Rules, slots int, rows map[int64]Row, held []Row) 
 	if slots > 0 && k.Key != unkeyed && !k.ordered && r.MaxEvents == 0 {
 		k.estimate(ended, released, usualShare(slots, k.setting.Over(r.PerKey).Concurrency))
 	}
-	k.next = slices.Concat(held, k.pending)
-	slices.SortFunc(k.next, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) })
+	k.next = inOrder(held, k.pending)
 	if len(held) > 0 {
 		k.From = k.next[0].ID
 	}
 	k.followHead(r, rows[k.Head])
+}
+
+func inOrder(held, pending []Row) []Row {
+	rows := slices.Concat(held, pending)
+	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.ID, b.ID) })
+	return rows
 }
 
 // followHead lets no row of an ordered key pass the one that was claimed last. head is zero if that row
@@ -122,7 +138,7 @@ func (k *key) followHead(r flowrows.Rules, head Row) {
 		k.Head = 0
 	case head.Status == waybill.Pending:
 		k.behind = k.behind || len(k.next) > 0
-		k.next = []Row{head}
+		k.next, k.readTo = []Row{head}, 0
 	case len(k.Claimed) == 0: // a relay without these rules has claimed it
 		k.Claimed = []int64{head.ID}
 	}
