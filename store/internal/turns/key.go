@@ -144,6 +144,14 @@ func (k *key) followHead(r flowrows.Rules, head Row) {
 	}
 }
 
+// hasDueHead reports whether the key's head is in the claim's inbox. That is known before a look.
+func (k *key) hasDueHead() bool {
+	return slices.ContainsFunc(k.pending, func(row Row) bool { return row.ID == k.Head })
+}
+
+// repeatsHead reports whether a look has left the key with nothing but its head to claim.
+func (k *key) repeatsHead() bool { return len(k.next) == 1 && k.next[0].ID == k.Head }
+
 func (k *key) limitBy(r flowrows.Rules, slots int) limit.Limit {
 	if k.Key == unkeyed {
 		return limit.Limit{}

@@ -206,3 +206,19 @@ func TestIdleKeysLeaveNoRows(t *testing.T) {
 		}
 	})
 }
+
+func TestRetriesRunWhileOthersAreSorted(t *testing.T) {
+	onEachStore(t, ordered(), func(b *testBundle) {
+		b.fire("a1 a2 b1 b2")
+		b.claims("a1 b1")
+		b.end("a1", store.Ack{Status: waybill.Pending, Wait: time.Minute})
+		b.succeed("b1")
+		b.db.Advance(2 * time.Minute)
+		b.process(declare(waybill.Options{})).fire(series("c", 1, 1100)) // unsorted, as the retries of a large outage are
+		request := store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 9, Lease: time.Hour}
+		rows := must(b.store.Claim(b.Context(), request))(b.T)
+		if len(rows) != 1 || b.nameOf(rows[0].DeliveryID) != "a1" {
+			b.Errorf("the first claim has %d rows, want only a1, which no unsorted row can precede", len(rows))
+		}
+	})
+}
