@@ -346,6 +346,99 @@ func TestNothingExpiresEarlyOnceAnOverloadIsOver(t *testing.T) {
 	})
 }
 
+// changingQueue is a plainQueue whose latency a test can change.
+type changingQueue struct {
+	plainQueue
+	wait *atomic.Int64
+}
+
+func newChangingQueue(latency time.Duration) changingQueue {
+	q := changingQueue{newPlainQueue(0), new(atomic.Int64)}
+	q.wait.Store(int64(latency))
+	return q
+}
+
+func (q changingQueue) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
+	return q.plainQueue.Consume(ctx, queue, slots, func(ctx context.Context, message waybill.Message) error {
+		time.Sleep(time.Until(message.ClaimedAt.Add(time.Duration(q.wait.Load()))))
+		return handle(ctx, message)
+	})
+}
+
+func TestEarlyExpiryEndsWithItsCause(t *testing.T) {
+	t.Parallel()
+	code := mail("code", "")
+	burst := func(m *mailer) { // it takes 18.5 of its 20 seconds
+		m.fire(20, code)
+		time.Sleep(20 * time.Second)
+	}
+	for name, trouble := range map[string]func(*mailer, changingQueue){
+		"a worker restarts": func(m *mailer, q changingQueue) {
+			m.fire(20, code)
+			time.Sleep(10500 * time.Millisecond)
+			q.wait.Store(int64(10 * time.Second))
+			time.Sleep(9 * time.Second)
+		},
+		"the queue is slow": func(m *mailer, q changingQueue) {
+			q.wait.Store(int64(6 * time.Second))
+			m.fireEvery(time.Second/2, time.Minute, code)
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			m, queue := newMailer(t, stores.SQLite(t)), newChangingQueue(0)
+			limited := &waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: 975 * time.Millisecond, Burst: 1}}
+			sent := m.on("code", "code", 0, waybill.Options{ExpiresAfter: 20 * time.Second, Flow: limited})
+			m.run(queue, 2)
+			trouble(m, queue)
+			queue.wait.Store(0)
+			time.Sleep(20 * time.Second)
+			for n := range 6 {
+				sent.Store(0)
+				if burst(m); n > 0 && sent.Load() != 20 {
+					t.Errorf("burst %d: sent %d of 20", n, sent.Load())
+				}
+			}
+		})
+	}
+}
+
+func TestCancellationsDoNotKeepEarlyExpiryAlive(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		m, queue := newMailer(t, stores.SQLite(t)), newChangingQueue(4*time.Second)
+		limited := &waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Second, Burst: 1}}
+		sent := m.on("code", "code", 0, waybill.Options{ExpiresAfter: 20 * time.Second, Flow: limited})
+		m.run(queue, 2)
+		m.fireEvery(time.Second, time.Minute, mail("code", ""))
+		time.Sleep(20 * time.Second)
+		queue.wait.Store(0)
+
+		// These reach the relay with less time than its margin, so none of them is followed.
+		late := func() {
+			in, tx := m.db.Begin(m.st)
+			_, err := in.FireAll(t.Context(), mail("code", ""))
+			m.ok(err)
+			_, err = tx.Exec(`UPDATE waybill_delivery SET due_at = due_at - 16000000`)
+			m.ok(errors.Join(err, tx.Commit()))
+			time.Sleep(5 * time.Second)
+		}
+		sent.Store(0)
+		late()
+		early := m.db.Count(`history WHERE error LIKE 'expired: it did not succeed within 16s after it became due, and was cancelled early%'`)
+		untrue := m.db.Count(`history WHERE error LIKE '%within 20s%' AND ended_at < due_at + 20000000`)
+		if sent.Load() != 0 || early == 0 || untrue > 0 {
+			t.Errorf("sent %d, and %d errors say that it was cancelled after 16s, but %d claim the full time", sent.Load(), early, untrue)
+		}
+		for range 12 {
+			late()
+		}
+		sent.Store(0)
+		if late(); sent.Load() != 1 {
+			t.Error("after a minute, the relay still cancels a delivery that has 4 seconds left")
+		}
+	})
+}
+
 func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 	t.Parallel()
 	const gap, length = 2 * time.Second, 4 * time.Minute
