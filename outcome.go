@@ -56,8 +56,8 @@ func (e *retryError) Retry() (wait time.Duration, deferred bool) {
 // Unlike [Defer], it doesn't pause anything, although the later deliveries of an ordered key wait for this one.
 // [Options.ExpiresAfter] applies. As with any error, the transaction of an [OnTx] receiver is rolled back.
 //
-// The wait counts towards [Options.GiveUpAfter], so raise that if you snooze for a day or more. Otherwise the next
-// Snooze, [Defer] or [Unavailable] uses up an attempt.
+// Once [Options.GiveUpAfter] has passed since the first Snooze, each further one uses up an attempt, so raise that if you
+// keep snoozing for more than a day. The time doesn't count against a later [Defer] or [Unavailable].
 func Snooze(wait time.Duration) error {
 	return &snoozeError{min(max(wait, time.Millisecond), 365*24*time.Hour)}
 }
@@ -75,8 +75,8 @@ func IsSnooze(err error) bool {
 
 // Unavailable marks an error as an outage of the receiver's destination, or of a part of it. The delivery waits without
 // using up an attempt, so it runs again even if MaxAttempts is 1. Each worker tries a few of the waiting deliveries every
-// 3 seconds, and a success wakes the rest. Nothing is paused, so new deliveries still get their first run. Order and
-// limits apply to all of these runs.
+// 3 seconds, and a success or a [Snooze] wakes the rest. Nothing is paused, so new deliveries still get their first
+// run. Order and limits apply to all of these runs.
 //
 // After [Options.GiveUpAfter], further runs count as failed attempts, with the usual backoff. If the error also wraps
 // [Cancel], [Permanent], [RetryAfter], [Defer] or [Snooze], that one decides. Unavailable(nil) returns nil.

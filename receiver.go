@@ -113,8 +113,8 @@ type Options struct {
 	MaxAttempts int
 	// Backoff is the wait between attempts. Defaults to 2s, doubling up to 6h: about 43 hours in all.
 	Backoff Backoff
-	// GiveUpAfter is how long a receiver can keep returning [Defer], [Snooze] or [Unavailable] for a delivery. After that,
-	// each of these counts as a failed attempt. Defaults to 24 hours.
+	// GiveUpAfter is how long a receiver can keep returning [Defer], [Snooze] or [Unavailable] for a delivery. Each of the
+	// three has its own period, after which it counts as a failed attempt. Defaults to 24 hours.
 	GiveUpAfter time.Duration
 	// ExpiresAfter is how long a delivery is worth running, counted from the time it first became due. After that no
 	// run starts, and the delivery is cancelled. A run that has started may finish. If an operator retries a finished

@@ -116,6 +116,24 @@ func TestOnlyAttemptWaitsForTheFullPool(t *testing.T) {
 	}
 }
 
+func TestFullPoolIsAnExcuseAfterASnooze(t *testing.T) {
+	var snoozed atomic.Bool
+	withFullPool(t, func(ctx context.Context, pool *pgxpool.Pool) error {
+		if !snoozed.Swap(true) {
+			return waybill.Snooze(16 * time.Minute) // longer than an overload may last
+		}
+		return query(ctx, pool)
+	}, 2, func(b realBundle, _ *atomic.Int64, free func()) {
+		b.relayFor(time.Second)
+		time.Sleep(16 * time.Minute)
+		b.relayFor(20 * time.Second)
+		free()
+		b.relayFor(20 * time.Second)
+		b.stop()
+		b.want(waybill.Succeeded, 1, "")
+	})
+}
+
 // The receiver's own slow queries can be what fills the pool.
 func TestPoolThatStaysFullUsesUpAttemptsInTheEnd(t *testing.T) {
 	withFullPool(t, query, 2, func(b realBundle, starts *atomic.Int64, free func()) {

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"context"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -41,12 +42,14 @@ func (e *Executor) checkPool(r *run) outcome {
 	if r.delivery.MaxAttempts > 1 || r.receiver.RunTx != nil || e.config.hasTasks(r.receiver.Lane) || !e.poolIsStuck(r.delivery) {
 		return outcome{}
 	}
-	wait, excusable := r.overloadWait()
+	wait, excusable := e.overloadWait(r)
 	if o := r.checkTime(nil); o.kind != admitted || !excusable {
 		return o
 	}
 	const text = "the connection pool was full, so the only attempt has not started"
-	return outcome{failure: &failure{Failure: record.Failure{Text: text}}}.excuse(wait)
+	o := outcome{failure: &failure{Failure: record.Failure{Text: text}}}.excuse(wait)
+	e.dateDeferrals(r, o)
+	return o
 }
 
 // poolTimedOutSince reports whether a wait for the pool has timed out since a run began.
@@ -59,10 +62,12 @@ func (e *Executor) poolTimedOutSince(began time.Time) bool {
 }
 
 // overloadWait returns a wait that grows with the overload, and false once that has lasted too long to be an excuse.
-func (r *run) overloadWait() (wait time.Duration, excusable bool) {
+func (e *Executor) overloadWait(r *run) (wait time.Duration, excusable bool) {
 	var lasted time.Duration
-	if d := r.delivery; !d.DeferredAt.IsZero() {
-		lasted = d.ClaimedAt.Sub(d.DeferredAt)
+	if d := r.delivery; !d.DeferredAt.IsZero() { // it may have snoozed, or waited for its destination
+		ctx, cancel := context.WithTimeout(e.writes, min(deferralTimeout, d.Lease/10))
+		defer cancel()
+		lasted = d.ClaimedAt.Sub(e.dateDeferral(ctx, d, "", d.ClaimedAt, 0))
 	}
 	return max(unableDelay, lasted/4), lasted < min(longestOverload, r.receiver.GiveUpAfter)
 }

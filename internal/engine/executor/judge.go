@@ -20,8 +20,8 @@ const (
 // two functions and the time that it is given.
 type judge struct {
 	policy     Policy
-	outageWait func(d *waybill.Delivery, took time.Duration) time.Duration // for a destination that is unavailable
-	random     func() float64                                              // in [0, 1)
+	outageWait func(d *waybill.Delivery, since time.Time, took time.Duration) time.Duration // for a destination that is unavailable
+	random     func() float64                                                               // in [0, 1)
 }
 
 // result is what becomes of one delivery of a run.
@@ -86,7 +86,7 @@ func (j judge) write(receiver *waybill.Receiver, results []result, i int, now ti
 func (j judge) failure(receiver *waybill.Receiver, one result) store.Ack {
 	d, f, random := one.delivery, one.failure.Failure, j.random()
 	if f.DeferredAs == store.Unavailable {
-		f.Wait = j.outageWait(d, one.took)
+		f.Wait = j.outageWait(d, f.Since, one.took)
 	}
 	ack := f.Outcome(receiver, d, one.endedAt(), random)
 	ack.Answer = shortAnswer(d)

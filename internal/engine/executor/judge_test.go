@@ -58,7 +58,7 @@ func judged(n int, o outcome, except map[int]error, change func(*run)) string {
 	}
 	j := judge{
 		policy:     Policy{TaskLanes: []string{"tasks"}},
-		outageWait: func(*waybill.Delivery, time.Duration) time.Duration { return time.Minute },
+		outageWait: func(*waybill.Delivery, time.Time, time.Duration) time.Duration { return time.Minute },
 		random:     func() float64 { return 0 },
 	}
 	var rows []string

@@ -58,6 +58,9 @@ func (e *Executor) run(ctx context.Context, r *run, handler Handler) outcome {
 	if o.kind == failed || o.kind == excused {
 		o = e.blame(ctx, r, o, began)
 	}
+	if o.failure != nil || r.call != nil {
+		e.dateDeferrals(r, o)
+	}
 	e.report(d, o, endSpan)
 	return o
 }
@@ -71,7 +74,7 @@ func (e *Executor) blame(ctx context.Context, r *run, o outcome, began time.Time
 		return o.excuse(unableDelay)
 	case f.timedOut && !f.Deferred && r.delivery.MaxAttempts != 1 && e.poolTimedOutSince(began):
 		f.Text = "the connection pool was full: " + f.Text
-		if wait, excusable := r.overloadWait(); excusable {
+		if wait, excusable := e.overloadWait(r); excusable {
 			return o.excuse(wait)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
-	"github.com/waybill-go/waybill/internal/storage/flow"
 )
 
 const (
@@ -22,19 +21,6 @@ const (
 	probeRest = 10 * time.Second
 )
 
-// probeGap needs the lock. While other deliveries succeed, a worker's probes use at most an eighth of the declared rate.
-func (to *destination) probeGap() time.Duration {
-	rate := flow.Declared(to.receiver).Limit.Rate
-	if rate == 0 {
-		return probeEvery
-	}
-	gap := time.Duration(min(8*(probes+1)/rate, longestPark.Seconds()) * float64(time.Second))
-	if time.Since(to.succeededAt) > gap {
-		return probeEvery
-	}
-	return max(gap, probeEvery)
-}
-
 // probeIfDue returns the time of the next round, or zero if nothing is parked.
 func (to *destination) probeIfDue(at time.Time) (next time.Time) {
 	began := time.Now()
@@ -42,8 +28,11 @@ func (to *destination) probeIfDue(at time.Time) (next time.Time) {
 		return at
 	}
 	to.mu.Lock()
-	goesOn, gap := to.hasParked, to.probeGap()
-	to.hasParked = false
+	goesOn, gap := to.hasParked, probeEvery
+	to.hasParked, to.isProbing = false, goesOn || !at.IsZero()
+	if at.IsZero() {
+		to.share.usedAt = began
+	}
 	if at.IsZero() && to.hangs() {
 		gap += probeEvery // otherwise jitter can put the probe that becomes due by itself just after the first round
 	}
@@ -56,6 +45,9 @@ func (to *destination) probeIfDue(at time.Time) (next time.Time) {
 		goesOn = found || err != nil
 	}
 	if !goesOn || to.stopping.Err() != nil {
+		to.mu.Lock()
+		defer to.mu.Unlock()
+		to.isProbing = false
 		return time.Time{}
 	}
 	return time.Now().Add(gap)
@@ -71,7 +63,15 @@ func (to *destination) probe() (found bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	_, err = to.table.Wake(to.stopping, parked, chooseProbes(sample, to.probesDue(underWay, parked.Now), parked.Now))
+	rate, err := to.flows.Rate(to.stopping, to.receiver.Key, parked.Now)
+	if err != nil {
+		return false, err
+	}
+	due := to.probesDue(underWay, parked.Now)
+	to.mu.Lock()
+	ids := to.share.choose(sample, due, rate, parked.Now)
+	to.mu.Unlock()
+	_, err = to.table.Wake(to.stopping, parked, ids)
 	return len(sample)+underWay.Count > 0, err
 }
 
@@ -106,7 +106,7 @@ func chooseProbes(sample []deferral.Parked, n int, now time.Time) (ids []int64) 
 			return cmp.Or(keyTriedAt[a.Target].Compare(keyTriedAt[b.Target]), a.TriedAt.Compare(b.TriedAt))
 		}},
 		// It only skips one round, because a new outage can have a single delivery among many of a dead tenant.
-		{probeEvery * 3 / 2, func(a, b deferral.Parked) int { return b.DeferredAt.Compare(a.DeferredAt) }},
+		{probeEvery * 3 / 2, newestFirst},
 		{probeRest, func(_, _ deferral.Parked) int { return 0 }},
 	}
 	rand.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
@@ -126,3 +126,5 @@ func chooseProbes(sample []deferral.Parked, n int, now time.Time) (ids []int64) 
 	}
 	return ids
 }
+
+func newestFirst(a, b deferral.Parked) int { return b.DeferredAt.Compare(a.DeferredAt) }

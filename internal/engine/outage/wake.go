@@ -47,14 +47,14 @@ func (r *recovery) beginRest() {
 	r.restEnds = time.Now().Add(r.rest)
 }
 
-// noteSuccess needs the lock.
-func (to *destination) noteSuccess(d *waybill.Delivery) {
-	to.succeededAt = time.Now()
-	if d.DeferredAt.IsZero() || !to.canWake() {
+// noteSuccess needs the lock. since is zero if the delivery is known not to have been parked.
+func (to *destination) noteSuccess(d *waybill.Delivery, since time.Time) {
+	to.share.noteAnswer(d)
+	if since.IsZero() || !to.canWake() {
 		return
 	}
 	r := &to.outages
-	if deferredFor(d) < blip {
+	if failingFor(d, since) < blip {
 		r = &to.blips
 	}
 	if len(r.succeeded) < wakeRows {
@@ -91,6 +91,7 @@ func (to *destination) wake(r *recovery, succeeded []int64) error {
 	}
 	to.mu.Lock()
 	to.noteParked() // this wake can leave some behind, and the worker that parked them may be gone
+	to.share.partlyDown = false
 	to.mu.Unlock()
 	few, most := wakesPerSuccess*len(succeeded), math.MaxInt
 	if time.Now().Before(r.restEnds) {

@@ -3,12 +3,14 @@
 // Pausing the receiver would be the obvious answer, but often only a part of the destination is down, such as one
 // partition or tenant, or a single payload causes the error. So each delivery is parked on its own, for a time that
 // grows. Every few seconds, a worker wakes a few parked deliveries as probes (probe.go), and when a parked delivery
-// succeeds, it wakes the rest (wake.go). To wake a delivery only makes it due, so order, limits and pauses still apply.
+// succeeds or snoozes, it wakes the rest (wake.go). To wake a delivery only makes it due, so order, limits and pauses
+// still apply, and probes have to share a rate with the other runs (rate.go).
 //
 // The rows have everything that must survive a restart. What a worker remembers only saves it needless runs.
 package outage
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -19,6 +21,8 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
+	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 	"github.com/waybill-go/waybill/store"
 )
@@ -36,6 +40,7 @@ const (
 type Watcher struct {
 	store  store.Store
 	table  deferral.Table
+	flows  flowrows.Table
 	log    *slog.Logger
 	inTest bool // of waybilltest, where only the test may use the store or let time pass
 
@@ -55,17 +60,18 @@ type destination struct {
 	warnings *slog.Logger
 	changed  clock.Signal
 
-	hasParked      bool      // since the last probes
-	shortWaitAt    time.Time // when a delivery last got the wait of a probe
-	succeededAt    time.Time
+	hasParked      bool          // since the last probes
+	isProbing      bool          // until a round finds nothing
+	shortWaitAt    time.Time     // when a delivery last got the wait of a probe
 	failureTook    time.Duration // the last unavailable run
+	share          rateShare
 	blips, outages recovery
 }
 
 // NewWatcher doesn't connect.
 func NewWatcher(st store.Store, log *slog.Logger) *Watcher {
 	return &Watcher{
-		store: st, table: deferral.TableOf(st), log: log, inTest: testhook.Of(st) != nil,
+		store: st, table: deferral.TableOf(st), flows: flowrows.TableOf(st), log: log, inTest: testhook.Of(st) != nil,
 		destinations: map[string]*destination{},
 	}
 }
@@ -114,7 +120,7 @@ func (w *Watcher) destinationOf(key string) *destination {
 		receiver := *w.store.Info().Registry.Receiver(key)
 		receiver.Key = key // as in the rows, which can have a former name
 		to = &destination{Watcher: w, receiver: &receiver, warnings: quiet.Logger(w.log).With("receiver", key), changed: clock.NewSignal()}
-		to.blips.reach = 2 * blip
+		to.blips.reach, to.share.rate = 2*blip, flow.Declared(&receiver).Limit.Rate
 		w.destinations[key] = to
 		if w.running.Err() == nil {
 			w.loops.Go(to.watch)
@@ -123,28 +129,50 @@ func (w *Watcher) destinationOf(key string) *destination {
 	return to
 }
 
-// Wait returns how long a delivery waits after a run that has returned waybill.Unavailable.
-func (w *Watcher) Wait(d *waybill.Delivery, took time.Duration) time.Duration {
+// Wait returns how long a delivery waits after a run that has returned waybill.Unavailable. since is when it began
+// to fail, unless that is its DeferredAt.
+func (w *Watcher) Wait(d *waybill.Delivery, since time.Time, took time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	to, lasted := w.destinationOf(d.Receiver), deferredFor(d)
+	to, lasted := w.destinationOf(d.Receiver), failingFor(d, cmp.Or(since, d.DeferredAt))
 	to.failureTook = took
 	wait := min(max(parkFactor*lasted, shortestPark), longestPark)
-	switch gap := to.probeGap(); {
-	case time.Since(to.shortWaitAt) >= gap+took:
+	to.share.noteFailure(d, lasted)
+	switch gap := to.share.gap(); {
+	case time.Since(to.shortWaitAt) >= gap+took && !to.share.isScarce() && (gap == probeEvery || w.canWake()):
 		// One probe becomes due by itself. If this worker goes away, that tells another one or an autoscaler.
-		to.shortWaitAt, wait = time.Now(), gap
+		to.shortWaitAt, wait = time.Now(), min(wait, gap)
 	case !w.canWake():
 		wait = min(lasted/parkFactor, shortestPark)
 	}
 	return max(probeEvery, min(wait, to.receiver.GiveUpAfter-lasted-took))
 }
 
-func deferredFor(d *waybill.Delivery) time.Duration {
-	if d.DeferredAt.IsZero() {
+// failingFor returns how long a delivery had been failing when its run began.
+func failingFor(d *waybill.Delivery, since time.Time) time.Duration {
+	if since.IsZero() {
 		return 0
 	}
-	return d.ClaimedAt.Sub(d.DeferredAt)
+	return max(0, d.ClaimedAt.Sub(since))
+}
+
+// IsProbing reports whether the worker knows of deliveries that wait for a receiver's destination.
+func (w *Watcher) IsProbing(receiver string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	to := w.destinations[receiver]
+	return to != nil && (to.hasParked || to.isProbing)
+}
+
+// Snoozed takes note of a run that has returned waybill.Snooze. That is all that a job that polls ever says about its
+// destination, so it counts as a success.
+func (w *Watcher) Snoozed(d *waybill.Delivery, last deferral.LastRun) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if last.DeferredAs != store.Unavailable {
+		last.Since = time.Time{}
+	}
+	w.destinationOf(d.Receiver).noteSuccess(d, last.Since)
 }
 
 // Recorded takes note of an outcome.
@@ -157,7 +185,7 @@ func (w *Watcher) Recorded(d *waybill.Delivery, ack store.Ack) {
 		to.warnings.Warn("destination unavailable, deliveries wait for it", "delivery_id", d.ID, "error", ack.Error)
 		to.noteParked()
 	case ack.Status == waybill.Succeeded && (!d.DeferredAt.IsZero() || w.destinations[d.Receiver] != nil):
-		w.destinationOf(d.Receiver).noteSuccess(d)
+		w.destinationOf(d.Receiver).noteSuccess(d, d.DeferredAt)
 	}
 }
 

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -18,6 +19,7 @@ type Failure struct {
 	Wait      time.Duration // until the next run
 
 	DeferredAs store.Deferral // only with Deferred
+	Since      time.Time      // when its GiveUpAfter period began, if that is later than the delivery's DeferredAt
 }
 
 // Outcome returns what the row records after a failure: another attempt with its wait, or the end.
@@ -36,7 +38,7 @@ func (f Failure) Outcome(receiver *waybill.Receiver, d *waybill.Delivery, endedA
 		if f.DeferredAs != store.Snoozed {
 			ack.Wait += time.Duration(random * float64(f.Wait) / 5) // so that deliveries do not return together
 		}
-		ack.Counts = !d.DeferredAt.IsZero() && endedAt.Sub(d.DeferredAt) >= receiver.GiveUpAfter
+		ack.Counts = !d.DeferredAt.IsZero() && endedAt.Sub(cmp.Or(f.Since, d.DeferredAt)) >= receiver.GiveUpAfter
 	case f.Asked:
 		ack.Wait = f.Wait
 	default:

@@ -14,6 +14,7 @@ var mysql = dialect{
 	pending:     `waybill_delivery FORCE INDEX (by_due) WHERE status = 'pending'`,
 	retrying:    `waybill_delivery FORCE INDEX (by_retry) WHERE retrying = 1`,
 	claimed:     `waybill_delivery FORCE INDEX (by_due) WHERE status = 'claimed'`,
+	delivery:    `waybill_delivery`,
 	history:     `waybill_history`,
 	inRows:      ` IN (@rows)`,
 	nextAttempt: stored.MicrosNextAttempt,

@@ -11,6 +11,7 @@ var postgres = dialect{
 	pending:     `waybill.delivery WHERE status = 'pending'`,
 	retrying:    `waybill.delivery WHERE status = 'pending' AND last_error <> ''`,
 	claimed:     `waybill.delivery WHERE status = 'claimed'`,
+	delivery:    `waybill.delivery`,
 	history:     `waybill.history`,
 	inRows:      ` = ANY(@rows::bigint[])`,
 	nextAttempt: stored.PostgresNextAttempt,

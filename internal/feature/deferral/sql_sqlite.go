@@ -11,6 +11,7 @@ var sqlite = dialect{
 	pending:     `waybill_delivery INDEXED BY waybill_delivery_due WHERE status = 'pending'`,
 	retrying:    `waybill_delivery INDEXED BY waybill_delivery_retrying WHERE status = 'pending' AND last_error <> ''`,
 	claimed:     `waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed'`,
+	delivery:    `waybill_delivery`,
 	history:     `waybill_history`,
 	inRows:      ` IN (SELECT value FROM json_each(@rows))`,
 	nextAttempt: stored.MicrosNextAttempt,

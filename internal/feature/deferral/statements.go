@@ -6,6 +6,7 @@ import "github.com/waybill-go/waybill/internal/storage/sqldb"
 type statements struct {
 	parkedReceivers, sample, underWay, next, lastUnavailable string
 	wake                                                     sqldb.Operation
+	lastRun, firstOfKind                                     string
 
 	markedInSample, summary, otherRetries, ages, agesOfKeys, recent string
 }
@@ -13,7 +14,7 @@ type statements struct {
 // dialect has the parts in which the databases differ.
 type dialect struct {
 	pending, retrying, claimed string // the table of deliveries with an index, and the WHERE that matches it
-	history                    string
+	delivery, history          string
 	inRows                     string // compares a column with the list @rows
 	nextAttempt                string
 	wake                       sqldb.Operation
@@ -24,8 +25,10 @@ const (
 	isUnavailable = `deferred_as = 'unavailable' AND deferred_at IS NOT NULL`
 	isOther       = `status = 'pending' AND (deferred_as IS NULL OR deferred_at IS NULL)`
 	// A release clears taken_at, and its delay must not be cut short. Held rows are after @until.
-	isParked  = isUnavailable + ` AND taken_at IS NOT NULL AND available_at > @at AND available_at < @until`
-	isRunning = `status = 'claimed' AND taken_at IS NOT NULL`
+	isParked = isUnavailable + ` AND taken_at IS NOT NULL AND available_at > @at AND available_at < @until`
+	// A snooze shows that the destination was up, so an outage can't have begun before it.
+	failingSince = `CASE WHEN snoozed_until > deferred_at THEN snoozed_until ELSE deferred_at END`
+	isRunning    = `status = 'claimed' AND taken_at IS NOT NULL`
 )
 
 func (d dialect) statements() *statements {
@@ -46,14 +49,19 @@ func (d dialect) statements() *statements {
 
 	return &statements{
 		parkedReceivers: `SELECT DISTINCT receiver FROM ` + d.retrying + ` AND ` + isUnavailable,
-		sample:          bothEnds(`id, target, deferred_at, taken_at`, retrying+` AND `+isParked),
+		sample:          bothEnds(`id, target, `+failingSince+` AS since, taken_at`, retrying+` AND `+isParked),
 		underWay:        `SELECT count(*), max(claimed_at) FROM ` + claimed + ` AND ` + isUnavailable,
 		next: `
-SELECT id FROM ` + retrying + ` AND ` + isParked + ` AND deferred_at > @since AND taken_at <= @before
+SELECT id FROM ` + retrying + ` AND ` + isParked + ` AND ` + failingSince + ` > @since AND taken_at <= @before
  ORDER BY available_at LIMIT @limit`,
 		lastUnavailable: `
 SELECT max(ended_at) FROM ` + d.history + ` WHERE delivery_id` + d.inRows + ` AND deferred_as = 'unavailable'`,
 		wake: d.wake,
+
+		lastRun: `SELECT COALESCE(deferred_as, ''), ` + failingSince + ` FROM ` + d.delivery + ` WHERE id = @id`,
+		firstOfKind: `
+SELECT min(ended_at) FROM ` + d.history + `
+ WHERE delivery_id = @id AND outcome = 'deferred' AND COALESCE(deferred_as, '') = @kind AND ended_at >= @since`,
 
 		markedInSample: `
 SELECT count(deferred_as) + count(snoozed_until)
@@ -63,7 +71,7 @@ SELECT count(deferred_as) + count(snoozed_until)
 		summary: `
 SELECT count(snoozed_until), ` + count(isUnavailable) + `,
        ` + count(isUnavailable+` AND status = 'pending' AND next_at > @at`) + `, ` + count(isUnavailable+` AND `+isRunning) + `,
-       min(CASE WHEN ` + isUnavailable + ` THEN CASE WHEN snoozed_until > deferred_at THEN snoozed_until ELSE deferred_at END END),
+       min(CASE WHEN ` + isUnavailable + ` THEN ` + failingSince + ` END),
        ` + count(isOther) + `, ` + count(isOther+` AND next_at > @at`) + `, max(CASE WHEN ` + isOther + ` THEN next_at END)
   FROM ` + withClaimed(`status, taken_at, deferred_at, deferred_as, snoozed_until, `+d.nextAttempt+` AS next_at`, retrying),
 		otherRetries: `SELECT id FROM ` + retrying + ` AND ` + isOther + ` ORDER BY available_at LIMIT @limit`,

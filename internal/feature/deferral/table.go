@@ -41,8 +41,8 @@ func (r Range) args() named.Args {
 // Parked is a parked delivery.
 type Parked struct {
 	ID                  int64
-	Target              string `dashboard:"show"`
-	DeferredAt, TriedAt time.Time
+	Target              string    `dashboard:"show"`
+	DeferredAt, TriedAt time.Time // of its first failure since any snooze, and of its last run
 }
 
 // ParkedReceivers returns the receivers that have deliveries with an unavailable destination.
@@ -72,7 +72,7 @@ func (t Table) Sample(ctx context.Context, of Range) (parked []Parked, underWay 
 	return parked, counts[0], nil
 }
 
-// Next returns up to limit deliveries of a range that were first deferred after since, and last tried by before.
+// Next returns up to limit deliveries of a range that began to fail after since, and last tried by before.
 func (t Table) Next(ctx context.Context, of Range, since, before time.Time, limit int) ([]int64, error) {
 	return sqldb.Find(ctx, t.db.PlannedForArgs(), "read the waiting deliveries", scan.One[int64], t.sql().next,
 		of.args(), named.Args{"since": since, "before": before, "limit": limit})

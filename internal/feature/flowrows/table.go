@@ -138,6 +138,34 @@ func (t Table) Wait(ctx context.Context, receiver, target string) (flow.Wait, er
 	return waitOf(states, rules, held[0], now[0]), nil
 }
 
+// Rate is the rate of a whole receiver.
+type Rate struct {
+	PerSecond float64 // in force; 0 is no limit
+	Free      int     // runs that it allows right now
+}
+
+// Rate reads how much of a receiver's rate the last claim has left.
+func (t Table) Rate(ctx context.Context, receiver string, now time.Time) (Rate, error) {
+	var states []State
+	var rules []RuleRow
+	exists, err := t.exists(ctx)
+	if exists {
+		key := named.Args{"receiver": receiver, "key": stored.OwnKey.Time()}
+		err = t.db.PlannedForArgs().Read(ctx,
+			sqldb.Query(&states, ScanState, t.sql().states, key),
+			sqldb.Query(&rules, ScanRuleRow, t.sql().rules, key))
+	}
+	if err != nil {
+		return Rate{}, fmt.Errorf("read the rate of receiver %s: %w", receiver, err)
+	}
+	var own State
+	if len(states) > 0 {
+		own = states[0]
+	}
+	limit := RulesOf(rules).Limit
+	return Rate{limit.Rate, limit.Free(limit.Refill(own.Bucket, now))}, nil
+}
+
 // Deferral is a deferred key.
 type Deferral struct {
 	Receiver string `dashboard:"show"`
