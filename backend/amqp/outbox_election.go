@@ -31,6 +31,7 @@ type election struct {
 
 	mu     sync.Mutex
 	first  string    // the id of the elected process, as of the last look
+	vacant bool      // even that one can't publish
 	from   time.Time // not before
 	until  time.Time // then other processes may find its heartbeat too old
 	looked time.Time // when the last successful look began
@@ -98,7 +99,7 @@ func (e *election) look(ctx context.Context) bool {
 	if own == 0 && contested {
 		e.from = asked.Add(handover)
 	}
-	e.first = running[0].ID
+	e.first, e.vacant = running[0].ID, running[0].Slots == 0
 	e.until = asked.Add(heartbeat.Alive - outboxLease - now.Sub(running[own].SeenAt))
 	if e.looked.IsZero() || time.Since(e.looked) <= handover {
 		e.steady = time.Now()
@@ -162,6 +163,13 @@ func (e *election) cannotLook() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return !e.steady.IsZero() && time.Since(e.steady) > outboxLease
+}
+
+// isVacant reports whether no process was able to publish at the last look.
+func (e *election) isVacant() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.vacant
 }
 
 // won reports whether this process may publish now.

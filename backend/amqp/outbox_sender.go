@@ -86,7 +86,33 @@ func (s *sender) Room(string) (n int, more <-chan struct{}) {
 	if s.elected && s.election.won() { // takeOver can be slow
 		return batchSize, nil
 	}
+	s.recheckRabbitMQ()
 	return 0, s.election.mayHaveWon
+}
+
+// recheckRabbitMQ lets a process that has lost the election in an outage stand again. It has nothing to publish, so it
+// would never find out that the outage is over. It waits until it is needed, because each handover delays messages, and
+// its connection may be the kind that keeps failing.
+func (s *sender) recheckRabbitMQ() {
+	if !s.down.Load() || !s.election.isVacant() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
+	defer cancel()
+	if s.checkRabbitMQ(ctx) == nil {
+		heartbeat.Soon(s.store)
+	}
+}
+
+// checkRabbitMQ records whether this process can publish, and returns why not.
+func (s *sender) checkRabbitMQ(ctx context.Context) (err error) {
+	connectErr := s.publishers.use(ctx, func(p *publisher) {
+		p.readAlarms()
+		err = p.blocked
+	})
+	err = errors.Join(connectErr, err)
+	s.down.Store(err != nil)
+	return err
 }
 
 // takeOver releases the rows of the previous publisher, because later messages must not overtake them while
@@ -133,13 +159,7 @@ func (s *sender) Enqueue(ctx context.Context, _ string, claims []waybill.Message
 		s.release(claims...)
 		return s.finish(ctx)
 	}
-	var err error
-	connectErr := s.publishers.use(ctx, func(p *publisher) {
-		p.readAlarms()
-		err = p.blocked
-	})
-	err = errors.Join(connectErr, err)
-	s.down.Store(err != nil)
+	err := s.checkRabbitMQ(ctx)
 	if err != nil {
 		return &backend.EnqueueError{Err: err, NotSent: claims}
 	}
