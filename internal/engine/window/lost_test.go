@@ -162,3 +162,23 @@ func TestOnlyATakenProbeShowsALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestProbesAreQuickAgainAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	b := setup(Rules{})
+	unknown := func() backend.Depth { return backend.Depth{} }
+	b.send(1)
+	for range 600 {
+		if request, due := b.Lost(b.now, 10, unknown); due {
+			b.resend(request, 1)
+		}
+		b.sleep(time.Second)
+	}
+	b.rows[0].Status = waybill.Cancelled // so no worker ever takes the probe
+	b.look()
+	b.send(1)
+	b.sleep(Patience)
+	if _, due := b.Lost(b.now, 10, unknown); !due {
+		t.Error("a new message waits for the backoff of an outage that is over")
+	}
+}

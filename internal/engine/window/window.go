@@ -103,8 +103,8 @@ func (w *Window) Sent(now time.Time, messages []waybill.Message) {
 	if len(messages) == 0 {
 		return
 	}
-	if !w.Watching() {
-		w.takenAt = now
+	if !w.Watching() { // any earlier silence is over, even if no worker has taken its probe
+		w.takenAt, w.backoff = now, 0
 	}
 	w.lastSent = messages[0].ClaimedAt
 	if w.lastSent.Before(w.overtaken) { // the database's clock was set back
