@@ -29,6 +29,8 @@ const (
 	aloneWait = 5 * time.Second
 	// aloneWaits is how many waits may be too short. Then the row runs beside the others, so that it doesn't wait forever.
 	aloneWaits = 10
+	// forgetWaitsAfter ends that count, because a busy worker may never be idle, although the long runs have ended.
+	forgetWaitsAfter = time.Hour
 	// aloneRest is how much longer the worker works as usual than it holds others back.
 	aloneRest = 9
 	// aloneDelay is the shortest time until a released row tries again to run alone.
@@ -44,7 +46,7 @@ var errIsolation = errors.New("delivery has lost runs, and is waiting until it c
 type isolation struct {
 	mu      sync.Mutex
 	began   time.Time           // of the current turn, or zero
-	waits   int                 // for all slots, that were too short since the worker was idle
+	waits   int                 // for all slots, that were too short since the count last ended
 	rest    time.Time           // until then, others are not held back again
 	waiting map[int64]time.Time // until when heartbeats name each delivery
 }
@@ -67,7 +69,7 @@ func (i *isolation) begin(id int64, apart, idle bool) (needs need, wait time.Dur
 	switch {
 	case apart:
 		return oneSlot, slotWait, outcome{}
-	case idle:
+	case idle, time.Since(i.rest) > forgetWaitsAfter:
 		i.waits = 0
 	case i.waits == aloneWaits:
 		return oneSlot, aloneWait, outcome{}

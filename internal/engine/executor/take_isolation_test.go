@@ -1,0 +1,26 @@
+package executor
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A busy worker may never be idle when such a row arrives, so only time can end what it has learned from one long run.
+func TestRowsRunAloneAgainAfterALongRun(t *testing.T) {
+	t.Parallel()
+	for after, want := range map[time.Duration]need{time.Minute: oneSlot, 2 * time.Hour: allSlots} {
+		synctest.Test(t, func(t *testing.T) {
+			var i isolation
+			for range aloneWaits {
+				time.Sleep(time.Minute)
+				i.begin(1, false, false)
+				i.giveUp(false)
+			}
+			time.Sleep(after)
+			if needs, _, verdict := i.begin(2, false, false); needs != want || verdict.kind != admitted {
+				t.Errorf("after %s, the row gets %v with %+v, want %v", after, needs, verdict, want)
+			}
+		})
+	}
+}
