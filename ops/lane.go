@@ -199,7 +199,8 @@ func (m *Measurement) removeLimited(receivers []*read.Receiver) {
 func (m *Measurement) findShortOfConnections(now *read.Backlog, receivers []*read.Receiver) {
 	for _, r := range receivers {
 		if r.Owed() > 0 && now.IsShortOfConnections(r.Key) {
-			line := r.Name + ": runs are waiting for connections, so more slots won't help until you raise MaxConns or --max-conns"
+			line := r.Name + ": runs are waiting for connections, so more slots won't help until you raise MaxConns or " +
+				"--max-conns, or the server's limit if you haven't set those"
 			m.Limits, m.AtLimit = strings.TrimSpace(m.Limits+"\n"+line), true
 		}
 	}

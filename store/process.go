@@ -110,7 +110,7 @@ type QueueState struct {
 	// Isolated has the ids of up to 100 deliveries that the worker has put off because of their lost runs.
 	Isolated []int64 `json:"isolated,omitempty"`
 	// ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's
-	// MaxConns.
+	// MaxConns, or because the server had no connections to spare.
 	ShortOfConnections []string `json:"short_of_connections,omitempty" dashboard:"show"`
 	// Keyless counts the deliveries of each receiver for which Flow.Key has not yet returned a key in this worker.
 	Keyless map[string]int `json:"keyless,omitempty" dashboard:"show"`

@@ -14,3 +14,11 @@ func (s *Store) OwnConnections(t *testing.T) (step, reserve int64) {
 	}
 	return step, reserve
 }
+
+// OpenUntilRefused takes connections for runs until the server refuses one, and then returns them.
+func (s *Store) OpenUntilRefused(t *testing.T) {
+	if conn, err := s.db.pools.runs.Conn(t.Context()); err == nil {
+		defer conn.Close()
+		s.OpenUntilRefused(t)
+	}
+}

@@ -59,7 +59,7 @@ type Options struct {
 
 	// MaxConns limits all connections of the store together, including those of OnTx receivers: 8 lets 3 of these run at a
 	// time, and 17 lets 10. The minimum is 6. By default, the store opens up to 8 connections for its own work, and one
-	// more for each running OnTx receiver.
+	// more for each running OnTx receiver, as long as that leaves at least a tenth of the server's connections free.
 	MaxConns int
 
 	// NotifyInterval is how often a process with relays polls for new deliveries, which takes one statement. By

@@ -32,7 +32,8 @@ type pools struct {
 	open     chan struct{} // has an element for each open connection, except for the reserve and unlimited runs
 	forSteps chan int      // holds the limit of steps, and serves as its lock
 	waiting  chan struct{} // has an element for each FireNow that may wait for a key
-	resets   atomic.Int64  // see conn
+	forRuns  runConnections
+	resets   atomic.Int64 // see conn
 	refusals ready.Refusals
 }
 
@@ -94,7 +95,7 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	p.steps = open(connector{ownConns, p, forSteps, settings(max(long, 2*idleTime))}, limit-1)
 	p.reserve = open(connector{ownConns, p, asReserve, settings(maxSetting)}, 1)
 	p.transactions = open(connector{programsConns, p, forTransactions, ""}, limit-2-max(2, limit/4))
-	if p.runs = p.transactions; maxConns == 0 { // the workers' slots limit these
+	if p.runs = p.transactions; maxConns == 0 { // workers limit these: see RoomForRuns
 		p.runs = open(connector{programsConns, p, forRuns, ""}, math.MaxInt)
 	}
 	p.session = open(connector{patientConns, p, forSession, settings(time.Hour)}, 1) // outlasts a cut of the network
@@ -109,14 +110,6 @@ func (p *pools) close() {
 	for _, pool := range []*sql.DB{p.steps, p.reserve, p.transactions, p.runs, p.session} {
 		_ = pool.Close() // a broken connection is closed too
 	}
-}
-
-// RoomForRuns leaves one connection for FireNow and the relay's services.
-func (d *database) RoomForRuns() int {
-	if d.pools.runs != d.pools.transactions {
-		return 0
-	}
-	return d.pools.runs.Stats().MaxOpenConnections - 1
 }
 
 func (d *database) FreeConnection() {

@@ -26,6 +26,7 @@ type wire struct {
 	conns                []*wireConn
 
 	replace [2]string // two texts of the same length
+	ignored string    // statements with this text get no answer
 	onWrite func()
 	isFull  bool // the server refuses new connections
 }
@@ -102,6 +103,7 @@ func (c *wireConn) Write(packet []byte) (int, error) {
 			fallthrough
 		case query:
 			c.wire.texts = append(c.wire.texts, string(packet[5:]))
+			isSilent = isSilent || (c.wire.ignored != "" && bytes.Contains(packet, []byte(c.wire.ignored)))
 			if from, to := c.wire.replace[0], c.wire.replace[1]; from != "" {
 				packet = bytes.ReplaceAll(packet, []byte(from), []byte(to))
 			}

@@ -48,7 +48,7 @@ func (o *operations) PoolActivity() (last port.PoolActivity) {
 }
 
 // RoomForRuns sets no limit, because a worker refuses to start with more slots than the pool can serve.
-func (o *operations) RoomForRuns() int { return 0 }
+func (o *operations) RoomForRuns() port.Room { return port.Room{} }
 
 func (o *operations) FreeConnection() {}
 

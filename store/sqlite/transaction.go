@@ -39,7 +39,7 @@ func (d *database) PoolActivity() port.PoolActivity { return port.PoolActivity{}
 
 func (d *database) FreeConnection() {}
 
-func (d *database) RoomForRuns() int { return 0 }
+func (d *database) RoomForRuns() port.Room { return port.Room{} }
 
 // inTx calls f in a transaction and commits it, unless f returns an error or panics. The
 // end of wait ends the wait for the write lock. The end of life rolls the transaction back.

@@ -15,7 +15,7 @@ var poolFullKind = definition{
 	Kind: PoolFull,
 	Meaning: "For 30 seconds, every call in a process has had to wait for a connection from its PostgreSQL pool. On " +
 		"MySQL, the server has reached `max_connections`, or has been refusing a process's new connections for 15" +
-		" seconds, or `MaxConns` has been holding up `OnTx` receivers for 2 minutes.",
+		" seconds, or `OnTx` receivers have been short of connections for 2 minutes.",
 	Reporters: []reporter{fullPools, fullServer},
 	Remedy: always("Nothing is lost. Raise pool_max_conns, or find out what is holding the connections. "+
 		"Then check that the problem clears:",
@@ -68,7 +68,7 @@ func fullServer(s *read.State) []Finding {
 	return []Finding{found}
 }
 
-// shortOfConnections finds the OnTx receivers that fall behind because of the MySQL store's own limit.
+// shortOfConnections finds the OnTx receivers that fall behind because the MySQL store limits their connections.
 func shortOfConnections(s *read.State, open []*read.Receiver) []Finding {
 	waiting := read.Where(open, func(r *read.Receiver) bool {
 		return s.IsShortOfConnections(r.Key) && s.Owes(r, read.GraceTime) && !willBeDone(r) && !r.IsLimited() &&
@@ -81,9 +81,11 @@ func shortOfConnections(s *read.State, open []*read.Receiver) []Finding {
 	since, deliveries, _ := waitSinceDue(s, waiting...)
 	return []Finding{{
 		Kind: PoolFull, Receivers: keys, Explains: keys, Since: since, Deliveries: max(1, deliveries),
-		What: fmt.Sprintf("runs of %s are waiting for connections, because the store has reached its MaxConns", phrase.Receivers(keys)),
+		What:    fmt.Sprintf("runs of %s are waiting for connections", phrase.Receivers(keys)),
+		Details: []string{"The store has reached its MaxConns, or is leaving the server's last connections to your application."},
 		Remedy: Remedy{
-			Advice:  "More slots won't help. Raise or remove MaxConns or --max-conns. Then check that the problem clears:",
+			Advice: "More slots won't help. Raise or remove MaxConns or --max-conns. If you haven't set it, raise the " +
+				"server's max_connections or max_user_connections. Then check that the problem clears:",
 			Command: command.WatchStatus,
 		},
 	}}

@@ -100,7 +100,7 @@ func (o *Overview) Isolated() (ids []int64) {
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
 }
 
-// IsShortOfConnections reports whether runs of a receiver have recently had to wait because of a store's MaxConns.
+// IsShortOfConnections reports whether runs of a receiver have recently had to wait for a store's connections.
 func (o *Overview) IsShortOfConnections(receiver string) bool {
 	for _, report := range o.Reports {
 		if slices.Contains(report.ShortOfConnections, receiver) {

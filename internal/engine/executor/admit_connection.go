@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -8,13 +9,22 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/perstore"
+	"github.com/waybill-go/waybill/internal/storage/port"
 )
 
 // connections divides a store's limited connections for OnTx receivers between the lanes of all its workers. As with
-// slots, a lane that has a run leaves one free for the idle lanes, because any run can take long.
+// slots, a lane that has a run leaves one free for the idle lanes, because any run can take long. If the store
+// can open extra connections, an idle lane always gets one instead.
 type connections struct {
+	offered   port.Room
+	needsMore chan struct{} // has an element if a request has had to wait
+	stop      func()        // ends followServer
+
 	mu       sync.Mutex
-	free     int
+	room     int
+	isAll    bool // the room won't grow soon
+	used     int
+	burstAt  time.Time      // when the runs last needed more than offered.Runs
 	held     map[string]int // for each lane with an OnTx receiver
 	turns    int
 	lastTurn map[string]int
@@ -30,16 +40,15 @@ var connectionsOf perstore.Values[*connections]
 
 // shareConnections sets e.connections if the store has a limit.
 func (e *Executor) shareConnections() (leave func()) {
-	room := e.driver.RoomForRuns()
+	offered := e.driver.RoomForRuns()
+	room := offered.Runs
 	lanes := slices.DeleteFunc(slices.Clone(e.config.Lanes), func(lane string) bool {
 		return !slices.ContainsFunc(e.registry.Receivers(lane), func(r *waybill.Receiver) bool { return r.RunTx != nil })
 	})
 	if room == 0 || len(lanes) == 0 {
 		return func() {}
 	}
-	c, leaveStore := connectionsOf.Join(e.store, func() *connections {
-		return &connections{free: room, held: map[string]int{}, lastTurn: map[string]int{}}
-	})
+	c, leaveStore := connectionsOf.Join(e.store, func() *connections { return newConnections(offered) })
 	e.connections = c
 	c.change(func() {
 		for _, lane := range lanes {
@@ -47,13 +56,32 @@ func (e *Executor) shareConnections() (leave func()) {
 		}
 	})
 	switch {
+	case offered.Extra != nil:
 	case room == 1 && len(lanes) > 1:
 		e.log.Warn("the OnTx receivers of all lanes share one connection: raise the store's MaxConns to keep the lanes apart")
 	case room < e.config.Slots:
 		e.log.Info("OnTx receivers can use only some of the slots: raise the store's MaxConns to run more at a time",
 			"runs", room, "slots", e.config.Slots)
 	}
-	return func() { leaveStore() }
+	return func() {
+		if leaveStore() {
+			c.stop()
+		}
+	}
+}
+
+func newConnections(offered port.Room) *connections {
+	c := &connections{
+		offered: offered, needsMore: make(chan struct{}, 1), room: offered.Runs, isAll: offered.Extra == nil,
+		held: map[string]int{}, lastTurn: map[string]int{},
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var following sync.WaitGroup
+	if offered.Extra != nil {
+		following.Go(func() { c.followServer(ctx) })
+	}
+	c.stop = func() { cancel(); following.Wait() }
+	return c
 }
 
 // change calls f with the lock, and then grants the requests that fit. The lane whose last turn is longest ago goes
@@ -69,20 +97,33 @@ func (c *connections) change(f func()) {
 		}
 		c.turns++
 		c.lastTurn[request.lane] = c.turns
-		c.free--
+		c.used++
 		c.held[request.lane]++
 		close(request.granted)
 		return true
 	})
+	if c.used+len(c.waiting) > c.offered.Runs {
+		c.burstAt = time.Now()
+	}
+	if len(c.waiting) > 0 {
+		select {
+		case c.needsMore <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (c *connections) fits(lane string) bool {
+	free := c.room - c.used
+	if c.offered.Extra != nil {
+		return free > 0 || c.held[lane] == 0
+	}
 	for _, held := range c.held {
 		if held == 0 && c.held[lane] > 0 {
-			return c.free > 1
+			return free > 1
 		}
 	}
-	return c.free > 0
+	return free > 0
 }
 
 // leave frees the connection of a request, or ends its wait.
@@ -92,7 +133,7 @@ func (c *connections) leave(request *connectionRequest) {
 			c.waiting = slices.Delete(c.waiting, i, i+1)
 			return
 		}
-		c.free++
+		c.used--
 		c.held[request.lane]--
 	})
 }
@@ -107,8 +148,9 @@ func (e *Executor) checkConnection(r *run) outcome {
 		return outcome{}
 	}
 	request := &connectionRequest{r.receiver.Lane, make(chan struct{})}
-	c.change(func() { c.waiting = append(c.waiting, request) })
-	if !isClosed(request.granted) {
+	var isAll bool
+	c.change(func() { c.waiting, isAll = append(c.waiting, request), c.isAll })
+	if isAll && !isClosed(request.granted) {
 		e.reports.ShortOfConnections(d.Receiver)
 	}
 	select {
@@ -116,7 +158,11 @@ func (e *Executor) checkConnection(r *run) outcome {
 		r.leaveConnection = sync.OnceFunc(func() { c.leave(request) })
 		return outcome{}
 	case <-time.After(min(slotWait, d.Lease/100)):
-		e.logUnable(e.logOf(d), errNoConnection.Error()+", row released: raise MaxConns or --max-conns", d.Receiver, 0)
+		remedy := "raise MaxConns or --max-conns"
+		if c.offered.Extra != nil {
+			remedy = "if this goes on, raise max_connections or max_user_connections"
+		}
+		e.logUnable(e.logOf(d), errNoConnection.Error()+", row released: "+remedy, d.Receiver, 0)
 	case <-e.stopping.Done():
 	}
 	c.leave(request)

@@ -156,7 +156,7 @@ func (foreign) Retake(context.Context, *waybill.Delivery) error { return nil }
 
 func (foreign) FreeConnection() {}
 
-func (foreign) RoomForRuns() int { return 0 }
+func (foreign) RoomForRuns() Room { return Room{} }
 
 func (foreign) Refusals() *ready.Refusals { return nil }
 

@@ -38,9 +38,8 @@ type Driver interface {
 	PoolFullSince() time.Time
 	// PoolActivity tells a busy pool from a stuck one. It is only known while the pool is full, and shortly afterwards.
 	PoolActivity() PoolActivity
-	// RoomForRuns returns how many runs of OnTx receivers the store has connections for. It is 0 if a worker need not
-	// limit them.
-	RoomForRuns() int
+	// RoomForRuns returns how many runs of OnTx receivers the store has connections for.
+	RoomForRuns() Room
 	// FreeConnection returns the connection of the store's transaction to the room for runs, after a rollback from another
 	// goroutine. The transaction's own function may never return.
 	FreeConnection()
