@@ -1,0 +1,119 @@
+package bridge_test
+
+import (
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// Everything in these programs is slow, because simulated seconds are free, whereas events and requests cost CPU time.
+// Only the proportions matter: a request is much shorter than a run, and a run is much shorter than a backoff.
+const (
+	requestTime = 100 * time.Millisecond // of each request to the store
+	callTime    = 900 * time.Millisecond // of each call that succeeds
+	eventTime   = 100 * time.Millisecond // more for each of its events
+
+	pairSlots   = 10
+	pairTimeout = 5 * time.Second // too short for a full call of OnMany
+	pairBackoff = 10 * time.Second
+	pairLease   = time.Minute
+	pairExpiry  = 20 * time.Second
+	pairSnooze  = 2 * time.Second
+)
+
+// program has one receiver, a relay and a worker.
+type program struct {
+	many, inTx, ordered bool
+	keys                int
+	limit               waybill.Limit
+	expiresAfter        time.Duration
+	maxAttempts         int
+	snoozes             bool // once for each event
+	subscribes          bool
+	quarantine          bool
+}
+
+type programOption struct {
+	name string
+	set  func(*program)
+}
+
+var programOptions = []programOption{
+	{"OnMany", func(p *program) { p.many = true }},
+	{"OnTx", func(p *program) { p.inTx = true }},
+	{"order", func(p *program) { p.ordered = true }},
+	{"keys", func(p *program) { p.keys = 4 }},
+	{"rate", func(p *program) { p.limit.Rate = 0.5 }},
+	{"concurrency", func(p *program) { p.limit.Concurrency = 3 }},
+	{"expiry", func(p *program) { p.expiresAfter = pairExpiry }},
+	{"once", func(p *program) { p.maxAttempts = 1 }},
+	{"snooze", func(p *program) { p.snoozes = true }},
+	{"subscriber", func(p *program) { p.subscribes = true }},
+	{"quarantine", func(p *program) { p.quarantine = true }},
+}
+
+func programWith(options ...programOption) (name string, p program) {
+	p.keys = 1
+	var names []string
+	for _, o := range options {
+		names = append(names, o.name)
+		o.set(&p)
+	}
+	return strings.Join(names, ","), p
+}
+
+// canBeDeclared is false for the one pair that the API refuses: a receiver is declared with either OnMany or OnTx.
+func (p program) canBeDeclared() bool { return !p.many || !p.inTx }
+
+// runsKeysSerially reports whether each key has one call at a time.
+func (p program) runsKeysSerially() bool { return p.ordered || p.many }
+
+func (p program) options() waybill.Options {
+	options := waybill.Options{
+		Timeout: pairTimeout, Lease: pairLease, Backoff: waybill.Backoff{Base: pairBackoff, Max: pairBackoff},
+		ExpiresAfter: p.expiresAfter, MaxAttempts: p.maxAttempts, Subscribe: p.subscribes,
+	}
+	flow := waybill.Flow{Ordered: p.ordered, Limit: p.limit}
+	if p.ordered || p.keys > 1 {
+		flow.Key = waybill.KeyOf(func(j job) string { return j.Key })
+	}
+	if flow.Key != nil || flow.Limit != (waybill.Limit{}) {
+		options.Flow = &flow
+	}
+	return options
+}
+
+// traffic is a steady flow of events, which take turns among the keys.
+type traffic struct {
+	perSecond float64
+	every     time.Duration // the events of this time are fired together
+}
+
+// halfCapacity returns half of the traffic that the program could handle.
+func (p program) halfCapacity() traffic {
+	const requestsPerCall = 4 // such as the claim, the take and the ack
+	events, calls, parallel := 1, 1, pairSlots
+	if p.many {
+		events = 25 // halving a full call gives this size, which ends within the timeout
+	}
+	if p.runsKeysSerially() {
+		parallel = p.keys
+	}
+	if p.limit.Concurrency > 0 {
+		parallel = min(parallel, p.limit.Concurrency)
+	}
+	cycle := callTime + time.Duration(events)*eventTime + requestsPerCall*requestTime
+	if p.snoozes {
+		calls++
+		cycle += requestsPerCall * requestTime
+		if p.ordered {
+			cycle += pairSnooze
+		}
+	}
+	bySlots, byRate := float64(parallel*events)/cycle.Seconds(), p.limit.Rate*float64(events)/float64(calls)
+	if byRate > 0 && byRate < bySlots {
+		return traffic{byRate / 2, 20 * time.Second} // in waves, or no event would ever wait for the rate
+	}
+	return traffic{bySlots / 2, time.Second}
+}

@@ -1,0 +1,89 @@
+package bridge_test
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// trouble is something that goes wrong for a while. When it ends, its cause is gone, so even the bad events succeed.
+type trouble struct {
+	name  string
+	lasts time.Duration
+	// wait is how long the receiver's options or the manual let work wait after the end.
+	wait time.Duration
+
+	// badEvents are spread over the trouble's time, and all have the first key. Without them, it affects every event.
+	badEvents int
+	// answer replaces the receiver for each call with an affected event.
+	answer func(context.Context) error
+
+	burst       bool // the first key gets the traffic of the trouble's whole time again, at once
+	stopsWorker bool
+}
+
+const (
+	longestBackoff = pairBackoff * 12 / 10 // with its jitter
+	resumeTime     = 10 * time.Second      // after Unavailable, as docs/failures.md promises
+)
+
+var troubles = []trouble{
+	{name: "failing", lasts: 30 * time.Second, wait: longestBackoff, badEvents: 3, answer: answerError},
+	{name: "hanging", lasts: 30 * time.Second, wait: pairTimeout + longestBackoff, badEvents: 2, answer: answerNever},
+	{name: "crashing", lasts: 40 * time.Second, wait: pairLease, badEvents: 1, answer: answerWithCrash},
+	{name: "false-outage", lasts: 30 * time.Second, wait: resumeTime, badEvents: 3, answer: answerUnavailable},
+	{name: "burst", lasts: 40 * time.Second, burst: true},
+	{name: "outage", lasts: 10 * time.Second, wait: resumeTime, answer: answerUnavailable},
+	{name: "plain-outage", lasts: 30 * time.Second, wait: longestBackoff, answer: answerError},
+	{name: "stop", lasts: pairExpiry + 10*time.Second, stopsWorker: true},
+}
+
+// noTrouble is the control.
+var noTrouble = trouble{name: "none"}
+
+func answerError(context.Context) error { return errors.New("500") }
+
+func answerUnavailable(context.Context) error { return waybill.Unavailable(errors.New("503")) }
+
+func answerNever(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func answerWithCrash(ctx context.Context) error {
+	processFrom(ctx).kill()
+	return errKilled
+}
+
+const (
+	warmUp = 20 * time.Second
+	// leeway is how much longer than in the control an event may take. It covers a few more calls, a poll or a restart.
+	leeway = 15 * time.Second
+	// watchTime is how long new work is watched after the recovery.
+	watchTime = 40 * time.Second
+)
+
+func (tr trouble) during() period { return period{warmUp, warmUp + tr.lasts} }
+
+// afterwards begins when a program has had the time to recover. At half of its capacity, it needs as long to clear a
+// backlog as that took to build up.
+func (tr trouble) afterwards() period {
+	from := warmUp + 2*(tr.lasts+tr.wait) + leeway
+	if tr.burst { // it has been clearing this one from the start
+		from = warmUp + tr.lasts + 2*leeway
+	}
+	return period{from, from + watchTime}
+}
+
+// spares reports whether a good event that is fired during the trouble doesn't depend on it.
+func (tr trouble) spares(p program, e *firedEvent) bool {
+	switch {
+	case tr.badEvents > 0:
+		return !p.ordered || e.key != firstKey
+	case tr.burst:
+		return e.key != firstKey
+	}
+	return false
+}
