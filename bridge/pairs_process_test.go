@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
@@ -114,34 +115,36 @@ func (p *siteProcess) Heartbeat(ctx context.Context, process store.Process) erro
 	return p.send(func() error { return p.Store.Heartbeat(ctx, process) })
 }
 
-func (p *siteProcess) Tables() sqldb.Tables { return distantTables{p.Driver.Tables(), p} }
+func (p *siteProcess) Tables() sqldb.Tables { return p.distant(p.Driver.Tables()) }
+
+func (p *siteProcess) distant(tables sqldb.Tables) sqldb.Tables {
+	return distantTables{tables.(subscription.Store), p}
+}
 
 // distantTables makes the requests of the features take time too.
 type distantTables struct {
-	sqldb.Tables
-	from *siteProcess
+	subscription.Store // the sqldb.Tables of every store have its methods
+	from               *siteProcess
 }
 
-func (t distantTables) Searching() sqldb.Tables { return distantTables{t.Tables.Searching(), t.from} }
+func (t distantTables) Searching() sqldb.Tables { return t.from.distant(t.Store.Searching()) }
 
-func (t distantTables) Planned() sqldb.Tables { return distantTables{t.Tables.Planned(), t.from} }
+func (t distantTables) Planned() sqldb.Tables { return t.from.distant(t.Store.Planned()) }
 
-func (t distantTables) PlannedForArgs() sqldb.Tables {
-	return distantTables{t.Tables.PlannedForArgs(), t.from}
-}
+func (t distantTables) PlannedForArgs() sqldb.Tables { return t.from.distant(t.Store.PlannedForArgs()) }
 
 func (t distantTables) Read(ctx context.Context, statements ...sqldb.Statement) error {
-	return t.from.send(func() error { return t.Tables.Read(ctx, statements...) })
+	return t.from.send(func() error { return t.Store.Read(ctx, statements...) })
 }
 
 func (t distantTables) Write(ctx context.Context, statements ...sqldb.Statement) error {
-	return t.from.send(func() error { return t.Tables.Write(ctx, statements...) })
+	return t.from.send(func() error { return t.Store.Write(ctx, statements...) })
 }
 
 func (t distantTables) WriteAndNotify(ctx context.Context, lane string, statements ...sqldb.Statement) error {
-	return t.from.send(func() error { return t.Tables.WriteAndNotify(ctx, lane, statements...) })
+	return t.from.send(func() error { return t.Store.WriteAndNotify(ctx, lane, statements...) })
 }
 
 func (t distantTables) WriteInSteps(ctx context.Context, f func(context.Context, sqldb.Writer) error) error {
-	return t.from.send(func() error { return t.Tables.WriteInSteps(ctx, f) })
+	return t.from.send(func() error { return t.Store.WriteInSteps(ctx, f) })
 }
