@@ -18,7 +18,7 @@ const (
 	pairTimeout = 5 * time.Second // too short for a full call of OnMany
 	pairBackoff = 10 * time.Second
 	pairLease   = time.Minute
-	pairExpiry  = 20 * time.Second
+	pairExpiry  = 30 * time.Second
 	pairSnooze  = 2 * time.Second
 )
 
@@ -90,6 +90,8 @@ type traffic struct {
 	every     time.Duration // the events of this time are fired together
 }
 
+const waveEvery = 40 * time.Second
+
 // halfCapacity returns half of the traffic that the program could handle.
 func (p program) halfCapacity() traffic {
 	const requestsPerCall = 4 // such as the claim, the take and the ack
@@ -113,7 +115,7 @@ func (p program) halfCapacity() traffic {
 	}
 	bySlots, byRate := float64(parallel*events)/cycle.Seconds(), p.limit.Rate*float64(events)/float64(calls)
 	if byRate > 0 && byRate < bySlots {
-		return traffic{byRate / 2, 20 * time.Second} // in waves, or no event would ever wait for the rate
+		return traffic{byRate / 2, waveEvery} // in waves, or no event would ever wait for the rate
 	}
 	return traffic{bySlots / 2, time.Second}
 }

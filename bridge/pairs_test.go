@@ -83,7 +83,7 @@ var pairPromises = []struct {
 }
 
 func sparedEventsKeepUp(r pairResult) error {
-	spared := r.firedIn(r.trouble.during()).where(func(e *firedEvent) bool { return r.trouble.spares(r.program, e) })
+	spared := r.firedIn(period{0, r.trouble.during().to}).where(func(e *firedEvent) bool { return r.trouble.spares(r.program, e) })
 	return r.wantWithin(r.usual+leeway, spared)
 }
 

@@ -38,6 +38,7 @@ var troubles = []trouble{
 	{name: "outage", lasts: 10 * time.Second, wait: resumeTime, answer: answerUnavailable},
 	{name: "plain-outage", lasts: 30 * time.Second, wait: longestBackoff, answer: answerError},
 	{name: "stop", lasts: pairExpiry + 10*time.Second, stopsWorker: true},
+	{name: "restart", lasts: pairExpiry - 10*time.Second, stopsWorker: true},
 }
 
 // noTrouble is the control.
@@ -58,11 +59,12 @@ func answerWithCrash(ctx context.Context) error {
 }
 
 const (
-	warmUp = 20 * time.Second
+	// warmUp ends late in the first wave, when the waiting events have used up half of their time before the expiry.
+	warmUp = 16 * time.Second
 	// leeway is how much longer than in the control an event may take. It covers a few more calls, a poll or a restart.
 	leeway = 15 * time.Second
 	// watchTime is how long new work is watched after the recovery.
-	watchTime = 40 * time.Second
+	watchTime = waveEvery
 )
 
 func (tr trouble) during() period { return period{warmUp, warmUp + tr.lasts} }
