@@ -67,3 +67,8 @@ func (all firedEvents) slowest() (took time.Duration) {
 	}
 	return took
 }
+
+// doneBy counts the events that had succeeded at a time.
+func (all firedEvents) doneBy(at time.Duration) int {
+	return len(all.where(func(e *firedEvent) bool { return e.doneAt > 0 && e.doneAt <= at }))
+}

@@ -88,6 +88,8 @@ func (p program) options() waybill.Options {
 type traffic struct {
 	perSecond float64
 	every     time.Duration // the events of this time are fired together
+	// spare is how many more events a second one key could get without overloading the program.
+	spare float64
 }
 
 const waveEvery = 40 * time.Second
@@ -113,9 +115,13 @@ func (p program) halfCapacity() traffic {
 			cycle += pairSnooze
 		}
 	}
-	bySlots, byRate := float64(parallel*events)/cycle.Seconds(), p.limit.Rate*float64(events)/float64(calls)
-	if byRate > 0 && byRate < bySlots {
-		return traffic{byRate / 2, waveEvery} // in waves, or no event would ever wait for the rate
+	load := traffic{perSecond: float64(parallel*events) / cycle.Seconds() / 2, every: time.Second}
+	if byRate := p.limit.Rate * float64(events) / float64(calls) / 2; byRate > 0 && byRate < load.perSecond {
+		load = traffic{perSecond: byRate, every: waveEvery} // in waves, or no event would ever wait for the rate
 	}
-	return traffic{bySlots / 2, time.Second}
+	load.spare = load.perSecond
+	if p.runsKeysSerially() {
+		load.spare /= float64(p.keys)
+	}
+	return load
 }

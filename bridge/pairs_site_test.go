@@ -57,7 +57,7 @@ func simulate(t *testing.T, p program, load traffic, tr trouble) (log siteLog) {
 		s.app = s.open(!p.subscribes)
 		s.running.Go(s.runRelay)
 		s.running.Go(s.superviseWorker)
-		s.running.Go(s.causeTrouble(load))
+		s.running.Go(func() { s.causeTrouble(load) })
 		s.running.Go(func() { s.fireSteadily(load) })
 		s.sleepUntil(tr.afterwards().to)
 		for end := s.now() + load.every + leeway; s.now() < end && !s.hasDelivered(tr.afterwards()); {
@@ -67,6 +67,9 @@ func simulate(t *testing.T, p program, load traffic, tr trouble) (log siteLog) {
 		s.running.Wait()
 		log = s.log
 	})
+	if *showCalls {
+		t.Logf("the calls with the trouble %q:%s", tr.name, log)
+	}
 	return log
 }
 
@@ -156,29 +159,23 @@ func (s *site) fireSteadily(load traffic) {
 }
 
 // causeTrouble fires the trouble's own events. At its end, an operator retries whatever has failed for good.
-func (s *site) causeTrouble(load traffic) func() {
-	return func() {
-		tr := s.trouble
-		for i := range tr.badEvents {
-			s.sleepUntil(tr.during().from + tr.lasts*time.Duration(i)/time.Duration(tr.badEvents))
-			s.fire(&firedEvent{key: firstKey, bad: true})
+func (s *site) causeTrouble(load traffic) {
+	tr := s.trouble
+	s.sleepUntil(tr.during().from)
+	if tr.burst {
+		events := make([]*firedEvent, int(load.spare*tr.lasts.Seconds()))
+		for i := range events {
+			events[i] = &firedEvent{key: firstKey}
 		}
-		if tr.burst {
-			size := load.perSecond * tr.lasts.Seconds()
-			if s.runsKeysSerially() {
-				size /= float64(s.keys) // one key can't use the capacity of the others
-			}
-			events := make([]*firedEvent, int(size))
-			for i := range events {
-				events[i] = &firedEvent{key: firstKey}
-			}
-			s.sleepUntil(tr.during().from)
-			s.fire(events...)
-		}
-		s.sleepUntil(tr.during().to + pairTimeout + time.Second) // for the outcomes of the last bad runs
-		_, err := ops.Retry(s.ctx, s.app, store.Filter{Status: waybill.Failed, Limit: 1000}, operator)
-		s.check(err)
+		s.fire(events...)
 	}
+	for range tr.badEvents {
+		s.fire(&firedEvent{key: firstKey, bad: true})
+		clock.Sleep(s.ctx, tr.lasts/time.Duration(tr.badEvents))
+	}
+	s.sleepUntil(tr.during().to + pairTimeout + time.Second) // for the outcomes of the last bad runs
+	_, err := ops.Retry(s.ctx, s.app, store.Filter{Status: waybill.Failed, Limit: 1000}, operator)
+	s.check(err)
 }
 
 func (s *site) fire(events ...*firedEvent) {

@@ -20,7 +20,7 @@ type trouble struct {
 	// answer replaces the receiver for each call with an affected event.
 	answer func(context.Context) error
 
-	burst       bool // the first key gets the traffic of the trouble's whole time again, at once
+	burst       bool // the first key gets as many events at once as the program can clear in the trouble's time
 	stopsWorker bool
 }
 
@@ -63,6 +63,8 @@ const (
 	warmUp = 16 * time.Second
 	// leeway is how much longer than in the control an event may take. It covers a few more calls, a poll or a restart.
 	leeway = 15 * time.Second
+	// noise is the leeway when there is no trouble any more.
+	noise = 5 * time.Second
 	// watchTime is how long new work is watched after the recovery.
 	watchTime = waveEvery
 )
