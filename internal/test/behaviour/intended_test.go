@@ -2,6 +2,8 @@
 
 package behaviour
 
+import "fmt"
+
 const (
 	release9  = "8b2c6d6c" // 0.9.0
 	release10 = "74301cee" // 0.10.0
@@ -14,6 +16,23 @@ var releases = []string{release10, release9}
 // intended lists where the checkout behaves differently on purpose. Any other difference fails the test, and the
 // failure prints an entry that you can paste here. Users will notice these changes, so describe them in CHANGELOG.md too.
 var intended = []intention{{
+	release: release10, scenarios: eachStore + "/bad-event/many(-order)?",
+	reason: "a failed call is an error, and not a deferral",
+	differences: []difference{
+		{"history of 1", splitHistory("deferred", 1, 8), splitHistory("retry", 1, 8)},
+		{"history of 5", splitHistory("deferred", 5, 4, 2), splitHistory("retry", 5, 4, 2)},
+		{
+			"runs of 1", "attempt 1 in [1, 2, 3, 4, 5, bad, 7, 8], attempt 1 after a deferral in [1, 2, 3, 4]",
+			"attempt 1 in [1, 2, 3, 4, 5, bad, 7, 8], attempt 1 in [1, 2, 3, 4]",
+		},
+		{
+			"runs of 5",
+			"attempt 1 in [1, 2, 3, 4, 5, bad, 7, 8], attempt 1 in [5, bad, 7, 8], " +
+				"attempt 1 after a deferral in [5, bad], attempt 1 after a deferral in [5]",
+			"attempt 1 in [1, 2, 3, 4, 5, bad, 7, 8], attempt 1 in [5, bad, 7, 8], attempt 1 in [5, bad], attempt 1 in [5]",
+		},
+	},
+}, {
 	release: release9, scenarios: "mysql/backlog/on-tx",
 	reason: "without MaxConns, each run gets a connection",
 	differences: []difference{
@@ -80,6 +99,15 @@ var intended = []intention{{
 }}
 
 const eachStore = "(postgres|mysql|sqlite)"
+
+// splitHistory returns the history of a job that has led failed calls of the given sizes, and has then succeeded.
+func splitHistory(outcome string, job int, sizes ...int) (history string) {
+	const failed = `%s(attempts 0, as "", answer "", error "the service is down (in a call with %d events, which will be split)"), `
+	for _, size := range sizes {
+		history += fmt.Sprintf(failed, outcome, size)
+	}
+	return history + fmt.Sprintf(`succeeded(attempts 1, as "", answer "to %d", error "")`, job)
+}
 
 // An intention fails the test unless every scenario that it matches shows all of its differences.
 type intention struct {
