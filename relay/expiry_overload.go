@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -23,8 +22,8 @@ const (
 	followGap = time.Second // between two lookups of a followed row
 	// shortestWindow leaves workers enough messages even if they only poll their queue once a second.
 	shortestWindow = 2 * time.Second
-	// cautiousFor is how long the margin allows for varying waits after a row has expired in the queue.
-	cautiousFor = time.Minute
+	// slowShrink is the part of the margin that one row can take away while there is a backlog.
+	slowShrink = 64
 )
 
 // margin is what a relay has learned about the wait of a receiver's rows in the queue.
@@ -32,11 +31,13 @@ type margin struct {
 	followed         store.Claimed // zero if there is none
 	sentAt, lookedAt time.Time
 
-	minTimeLeft time.Duration    // see store.ClaimRequest
-	waits       [4]time.Duration // of the last followed rows, newest first
-	measuredAt  time.Time        // when the newest of them was added
-	expiredAt   time.Time        // when a followed row last expired in the queue
+	minTimeLeft time.Duration // see store.ClaimRequest
+	measuredAt  time.Time     // when the relay last saw the wait of a followed row
+	expiredAt   time.Time     // when it last saw one that had expired in the queue
 }
+
+// isRecent reports whether something that the relay saw at that time still says anything about the queue.
+func (e *expiring) isRecent(at time.Time) bool { return time.Since(at) <= max(e.after, time.Minute) }
 
 // follow notes the rows of a claim. Without a margin, rows that have most of their time left cost no lookup.
 func (e expiry) follow(rows []store.Claimed) {
@@ -51,9 +52,8 @@ func (e expiry) follow(rows []store.Claimed) {
 // lookAtFollowed ignores an error, because the claim after it reports a database that is down.
 func (r *Relay) lookAtFollowed(ctx context.Context) {
 	for _, e := range r.expiry.receivers {
-		if r.expiry.refused || time.Since(e.measuredAt) > max(e.after, cautiousFor) {
+		if r.expiry.refused || !e.isRecent(e.measuredAt) {
 			e.minTimeLeft = 0
-			clear(e.waits[:])
 		}
 		if e.followed.DeliveryID == 0 || time.Since(e.lookedAt) < followGap {
 			continue
@@ -76,17 +76,20 @@ func (e *expiring) learn(row waybill.Row) {
 	if wait >= e.after { // that is an outage, in which no other row would have done better
 		return
 	}
-	earlier := slices.Max(e.waits[:])
-	copy(e.waits[1:], e.waits[:])
-	e.waits[0], e.measuredAt = wait, time.Now()
+	e.measuredAt = time.Now()
+	var needed time.Duration
+	if e.isRecent(e.expiredAt) {
+		needed = e.allowFor(wait)
+	}
 	switch {
 	case wait >= left, row.Status == waybill.Cancelled && left <= flow.OldMargin(e.after):
-		// A single long wait may be the restart of a worker, which says nothing about the next row.
-		e.minTimeLeft, e.expiredAt = max(e.minTimeLeft, e.allowFor(min(wait, earlier))), time.Now()
-	case time.Since(e.expiredAt) < cautiousFor:
-		e.minTimeLeft = min(e.minTimeLeft, e.allowFor(slices.Max(e.waits[:])))
-	default: // from now on, it only gives up on rows that can't make it
-		e.minTimeLeft = min(e.minTimeLeft, wait)
+		// The first such wait only starts a small margin, because it may be the restart of a worker.
+		e.minTimeLeft, e.expiredAt = max(e.minTimeLeft, needed, e.allowFor(0)), time.Now()
+	case left < (e.after+e.minTimeLeft)/2:
+		// Behind a backlog, another row takes the place of each one that is cancelled, so a wide margin costs little.
+		e.minTimeLeft = min(e.minTimeLeft, max(needed, wait, e.minTimeLeft-e.minTimeLeft/slowShrink))
+	default:
+		e.minTimeLeft = min(e.minTimeLeft, needed)
 	}
 }
 
