@@ -14,7 +14,7 @@ import (
 )
 
 // A claim in turns is a transaction for one receiver. Package turns decides what it claims, and this file reads and
-// writes the rows. The statements are plain ones for one key or one row. They name their indexes, as dueSQL does.
+// writes the rows. Most statements are plain ones for one key or one row. They name their indexes, as dueSQL does.
 
 func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.Tables) error) error {
 	return c.step(c.ctx, func(s *step) error {
@@ -148,12 +148,12 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	return found, t.err
 }
 
-// claimChosenSQL is claimSQL for a row that was not read with its claim. A held row gets an ordinary time again.
+// claimChosenSQL is claimSQL for rows that were not read with their claims. A held row gets an ordinary time again.
 const claimChosenSQL = `
-UPDATE waybill_delivery
+UPDATE waybill_delivery NOT INDEXED
    SET status = 'claimed', claimed_by = @relay, claimed_at = max(@now, COALESCE(claimed_at + 1, @now)),
        enqueued_at = @now, taken_at = NULL, lease_expires_at = @now + @lease, available_at = min(available_at, @now)
- WHERE id = @id
+ WHERE id IN (SELECT value FROM json_each(@ids))
 RETURNING id, claimed_at, receiver, starts - attempts, due_at`
 
 const holdSQL = `UPDATE waybill_delivery SET available_at = @key WHERE id = @id`
@@ -176,8 +176,9 @@ UPDATE waybill_flow_key SET turn_at = @now
 
 func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, err error) {
 	claim := named.Args{"relay": t.request.Relay, "now": t.now, "lease": t.request.Lease.Microseconds()}
-	for _, id := range c.Claim {
-		readInto(t, &claimed, scanClaimed, claimChosenSQL, claim, named.Args{"id": id})
+	if len(c.Claim) > 0 {
+		readInto(t, &claimed, scanClaimed, claimChosenSQL, claim, named.Args{"ids": jsonArray(c.Claim)})
+		claimed = turns.InOrder(claimed, c.Claim)
 	}
 	for i := range claimed {
 		claimed[i].ClaimedBy = t.request.Relay

@@ -171,3 +171,25 @@ func TestLockedRowIsNotPassedBeforeItHasExpired(t *testing.T) {
 		b.drops(9, 0, "a2")
 	}, shop)
 }
+
+func TestExpiriesInOneAckOnlySettleTheirOwnClaims(t *testing.T) {
+	onEachStore(t, expiring(waybill.Flow{Key: byLetters, Ordered: true}), func(b *testBundle) {
+		b.fire("a1 a2 b1 c1")
+		b.claims("a1 b1 c1")
+		var acks []store.Ack
+		for _, name := range []string{"a1", "b1", "c1"} {
+			acks = append(acks, store.Ack{Message: b.queued[name], Status: waybill.Cancelled, Deferred: true, Error: "late " + name})
+		}
+		acks[1].ClaimedAt = acks[1].ClaimedAt.Add(time.Microsecond)
+		for range 2 { // the answer can get lost
+			if got := fmt.Sprint(must(b.store.Ack(b.Context(), acks))(b.T)); got != "[recorded lost recorded]" {
+				b.Errorf("the acks are %s", got)
+			}
+		}
+		if n := b.db.Count(`history WHERE has_expired AND attempts = 0 AND starts = 0 AND error IN ('late a1', 'late c1')`); n != 2 {
+			b.Errorf("the history has %d expiries, want 2", n)
+		}
+		b.claims("a2")
+		b.succeed("b1")
+	})
+}
