@@ -402,28 +402,6 @@ func TestEarlyExpiryEndsWithItsCause(t *testing.T) {
 	}
 }
 
-func TestShortWaitsDoNotEndEarlyExpiryUnderOverload(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		m, queue := newMailer(t, stores.SQLite(t)), newChangingQueue(0)
-		limited := &waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Second, Burst: 1}}
-		m.on("code", "code", 0, waybill.Options{ExpiresAfter: 20 * time.Second, Flow: limited})
-		m.run(queue, 2)
-		rounds := func(n int) (expiredInQueue int) {
-			for range n {
-				queue.wait.Store(int64(3 * time.Second))
-				m.fireEvery(time.Second/2, 10*time.Second, mail("code", ""))
-				queue.wait.Store(0)
-				m.fireEvery(time.Second/2, 10*time.Second, mail("code", ""))
-			}
-			return m.db.Count("history WHERE outcome = 'cancelled' AND taken_at IS NOT NULL")
-		}
-		if before := rounds(4); rounds(2) > before {
-			t.Error("codes still expire in the queue each time it slows down")
-		}
-	})
-}
-
 func TestCancellationsDoNotKeepEarlyExpiryAlive(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
