@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,10 +146,19 @@ func waitsForRow(t testing.TB, server string, thread uint32) bool {
 	withMySQL(t, server, func(ctx context.Context, db *sql.DB) error {
 		return db.QueryRowContext(ctx, "SHOW ENGINE INNODB STATUS").Scan(new(string), new(string), &status)
 	})
+	return showsWaitForRow(status, thread)
+}
+
+// waitForServersTable matches the wait for a table in which the server keeps its dictionary or its statistics.
+var waitForServersTable = regexp.MustCompile("TO BE GRANTED:\n.* table `(SYS_[A-Z_]+` |mysql`\\.)")
+
+// showsWaitForRow leaves out the server's own tables, which every ALTER TABLE locks for a moment. Their holder belongs
+// to another test, so a link would never learn that it has finished.
+func showsWaitForRow(status string, thread uint32) bool {
 	_, status, _ = strings.Cut(status, "LIST OF TRANSACTIONS FOR EACH SESSION")
 	for transaction := range strings.SplitSeq(status, "---TRANSACTION") {
 		if strings.Contains(transaction, fmt.Sprintf(" thread id %d,", thread)) {
-			return strings.Contains(transaction, "\nLOCK WAIT")
+			return strings.Contains(transaction, "\nLOCK WAIT") && !waitForServersTable.MatchString(transaction)
 		}
 	}
 	return false
