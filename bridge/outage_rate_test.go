@@ -61,3 +61,16 @@ func TestProbesLeaveALowRateToHealthyTenants(t *testing.T) {
 		})
 	}
 }
+
+func TestProbesLeaveTheBurstOfAQuota(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		hourly := waybill.Limit{Rate: 30, Per: time.Hour, Burst: 30}
+		p := newPublisher(t, stores.SQLite(t), 0, waybill.Options{Flow: &waybill.Flow{Limit: hourly}})
+		p.start()
+		p.post(3, "bad", 1)
+		time.Sleep(40 * time.Second)
+		p.post(25, "", 1)
+		p.wantDoneWithin(2 * time.Second)
+	})
+}

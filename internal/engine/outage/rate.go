@@ -16,6 +16,16 @@ import (
 // takes a delivery that still fails after another one has succeeded. A recent success on its own proves nothing,
 // because there is one just before every outage and just after it.
 
+// refillWithin limits what probes take from a burst to what the rate restores in this time. The burst of an hourly or
+// daily quota would otherwise be gone within minutes, and healthy deliveries would wait for hours.
+const refillWithin = 30 * time.Second
+
+// spareRuns returns how many probes a rate allows beyond their eighth.
+func spareRuns(rate flowrows.Rate) int {
+	reserved := max(0, rate.Burst-max(1, int(rate.PerSecond*refillWithin.Seconds())))
+	return max(0, rate.Free-reserved)
+}
+
 // rateShare decides how much of a rate the probes of one worker use. Its methods need the watcher's lock.
 type rateShare struct {
 	rate   float64   // per second; 0 is no limit
@@ -63,7 +73,7 @@ func (s *rateShare) choose(sample []deferral.Parked, due int, rate flowrows.Rate
 	if due <= 0 || len(sample) == 0 {
 		return nil
 	}
-	isTurn := time.Since(s.usedAt) >= s.gap()
+	isTurn, spare := time.Since(s.usedAt) >= s.gap(), spareRuns(rate)
 	// If each of many workers insisted on its eighth, they would use the whole rate together.
 	justProbed := slices.ContainsFunc(sample, func(p deferral.Parked) bool {
 		return p.TriedAt.After(p.DeferredAt) && now.Sub(p.TriedAt) < s.gap()/2
@@ -75,10 +85,10 @@ func (s *rateShare) choose(sample []deferral.Parked, due int, rate flowrows.Rate
 	case s.seemsBack && (rate.Free > 0 || !s.isScarce()):
 		s.seemsBack = false
 		return []int64{slices.MinFunc(sample, newestFirst).ID}
-	case isTurn && rate.Free > 0:
+	case isTurn && spare > 0:
 		s.usedAt = time.Now()
 	case s.isScarce():
 		return nil
 	}
-	return chooseProbes(sample, min(due, rate.Free), now)
+	return chooseProbes(sample, min(due, spare), now)
 }

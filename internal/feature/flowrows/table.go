@@ -141,6 +141,7 @@ func (t Table) Wait(ctx context.Context, receiver, target string) (flow.Wait, er
 // Rate is the rate of a whole receiver.
 type Rate struct {
 	PerSecond float64 // in force; 0 is no limit
+	Burst     int     // runs that it allows after a long rest
 	Free      int     // runs that it allows right now
 }
 
@@ -163,7 +164,7 @@ func (t Table) Rate(ctx context.Context, receiver string, now time.Time) (Rate, 
 		own = states[0]
 	}
 	limit := RulesOf(rules).Limit
-	return Rate{limit.Rate, limit.Free(limit.Refill(own.Bucket, now))}, nil
+	return Rate{limit.Rate, limit.Size(), limit.Free(limit.Refill(own.Bucket, now))}, nil
 }
 
 // Deferral is a deferred key.
