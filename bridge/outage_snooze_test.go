@@ -100,3 +100,27 @@ func TestEachWaitHasItsOwnPeriod(t *testing.T) {
 		}
 	})
 }
+
+// After a day of polling, a delivery's history can be so long that no read of it finishes in time.
+func TestSnoozeGivesUpWithoutItsHistory(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		p := newPublisher(t, stores.Postgres(t), 0, waybill.Options{MaxAttempts: 1, GiveUpAfter: 10 * time.Second})
+		p.answer = func(posting, *waybill.Delivery) error {
+			tx, err := p.db.SQL().Begin()
+			if err != nil {
+				return err
+			}
+			time.AfterFunc(3*time.Second, func() { _ = tx.Rollback() }) // it has changed nothing
+			if _, err := tx.Exec(`LOCK TABLE waybill.history`); err != nil {
+				return err
+			}
+			return waybill.Snooze(time.Second)
+		}
+		p.post(1, "", 1)
+		stop := p.start()
+		time.Sleep(30 * time.Second)
+		stop()
+		p.wantRows("history WHERE outcome = 'failed' AND error LIKE '%snooze%'", 1, 1)
+	})
+}

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -34,8 +35,7 @@ func (e *Executor) dateDeferrals(r *run, o outcome) {
 }
 
 // dateDeferral returns when the period of a run's deferral began, or endedAt if it begins with this run. Unless the
-// period may have reached limit, the result can be too early. If the database doesn't answer, the delivery gets the
-// benefit of the doubt.
+// period may have reached limit, the result can be too early.
 func (e *Executor) dateDeferral(
 	ctx context.Context, d *waybill.Delivery, kind store.Deferral, endedAt time.Time, limit time.Duration,
 ) time.Time {
@@ -45,9 +45,10 @@ func (e *Executor) dateDeferral(
 	if !table.Exists() || !(kind == store.Unavailable || mayEndOutage || mayBeOver()) {
 		return since
 	}
-	last, err := table.LastRun(ctx, d.ID)
-	switch {
+	switch last, err := table.LastRun(ctx, d.ID); {
 	case err != nil:
+		e.failures.Warn("last deferral not read, so this one doesn't count as an attempt", "error", err)
+		return endedAt
 	case kind == store.Snoozed:
 		e.outages.Snoozed(d, last)
 	case last.DeferredAs == store.Snoozed:
@@ -55,14 +56,13 @@ func (e *Executor) dateDeferral(
 	case last.Since.After(since):
 		since = last.Since
 	}
-	if err == nil && mayBeOver() {
-		since, err = table.FirstOfKind(ctx, d.ID, kind, since)
+	if !mayBeOver() {
+		return since
 	}
-	if err != nil {
-		e.failures.Warn("earlier deferrals not read, so this one doesn't count as an attempt", "error", err)
+	first, err := table.FirstOfKind(ctx, d.ID, kind, since)
+	if err != nil { // a history that is too long to read only gets longer, so excusing this run would never end
+		e.failures.Warn("history not read, so deferrals of all kinds count towards this one's time limit", "error", err)
+		return since
 	}
-	if err != nil || since.IsZero() {
-		return endedAt
-	}
-	return since
+	return cmp.Or(first, endedAt)
 }
