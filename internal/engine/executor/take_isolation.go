@@ -35,6 +35,8 @@ const (
 	aloneRest = 9
 	// aloneDelay is the shortest time until a released row tries again to run alone.
 	aloneDelay = 10 * time.Second
+	// longestAloneDelay lets the row try other workers, or this one after a restart, during a rest that can last for hours.
+	longestAloneDelay = time.Minute
 
 	reportedIsolated = 100
 	reportedFor      = time.Minute // after a row is due again
@@ -62,7 +64,7 @@ func (i *isolation) begin(id int64, apart, idle bool) (needs need, wait time.Dur
 	case taken:
 		return 0, 0, decline(busy, errIsolation, aloneDelay)
 	case rest > 0 && !apart:
-		return 0, 0, decline(busy, errIsolation, max(rest, aloneDelay))
+		return 0, 0, decline(busy, errIsolation, min(max(rest, aloneDelay), longestAloneDelay))
 	}
 	i.began = time.Now()
 	delete(i.waiting, id)

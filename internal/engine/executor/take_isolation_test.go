@@ -24,3 +24,22 @@ func TestRowsRunAloneAgainAfterALongRun(t *testing.T) {
 		})
 	}
 }
+
+func TestOneWorkersRestDoesNotKeepARowFromTheOthers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var i isolation
+		i.begin(1, false, false)
+		time.Sleep(time.Hour)
+		i.end(true)
+		for range aloneRest {
+			if _, _, verdict := i.begin(2, false, false); verdict.kind != busy || verdict.delay > time.Minute {
+				t.Fatalf("the row gets %+v, want a release for at most a minute", verdict)
+			}
+			time.Sleep(time.Hour)
+		}
+		if needs, _, _ := i.begin(2, false, false); needs != allSlots {
+			t.Errorf("after the rest, the row gets %v", needs)
+		}
+	})
+}
