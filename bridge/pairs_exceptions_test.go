@@ -1,6 +1,10 @@
 package bridge_test
 
-import "math"
+import (
+	"math"
+	"slices"
+	"time"
+)
 
 // pairPromise names a check in failures and in exceptions.
 type pairPromise string
@@ -12,31 +16,59 @@ const (
 	noWorse    pairPromise = "compared with On"
 )
 
-const allEvents = math.MaxInt
+// excuse is how far a case may fall short of a promise.
+type excuse struct {
+	events int           // that may be late or lost
+	delay  time.Duration // of all the others
+}
 
-// pairExceptions say how many events may break a promise in which cases, and why.
+const (
+	allEvents = math.MaxInt
+	// halvings isolate a bad event in a call of the steady traffic.
+	halvings = 4
+	// crashTime is how long it takes to restart a killed worker and to send its runs again.
+	crashTime = 7 * time.Second
+)
+
+// pairExceptions has the cases in which Waybill can't keep a promise. Keep each as narrow as its reason.
 var pairExceptions = []struct {
-	promise pairPromise
-	events  int
+	promises []pairPromise
+	excuse
 	applies func(pairCase) bool
 }{
 	// The program has asked Waybill to drop what waits for too long.
-	{backlog, allEvents, func(c pairCase) bool { return c.expiresAfter > 0 }},
+	{[]pairPromise{backlog}, excuse{events: allEvents}, func(c pairCase) bool { return c.expiresAfter > 0 }},
 
-	// Nobody knows which of a dead worker's runs has killed it. The runs that restart with the culprit can die with it
-	// three times, and then wait for their leases, as docs/recovery.md explains.
-	{during, pairSlots, func(c pairCase) bool { return c.trouble.name == "crashing" }},
-	// While they wait, they hold their ordered keys and their part of a concurrency.
-	{during, allEvents, func(c pairCase) bool {
-		return c.trouble.name == "crashing" && !c.many && (c.ordered || c.limit.Concurrency > 0)
+	// Nobody knows which of a dead worker's runs has killed it. Those that restart with the culprit can die with it
+	// again, and then wait for their leases, as docs/recovery.md explains.
+	{[]pairPromise{during}, excuse{events: pairSlots}, func(c pairCase) bool { return c.has("crashing") }},
+	// While they wait, so do their ordered keys.
+	{[]pairPromise{during}, excuse{delay: pairLease + 3*crashTime}, func(c pairCase) bool {
+		return c.has("crashing") && c.ordered
+	}},
+
+	// A key of OnMany has one call at a time, and the error of a whole call doesn't say which event is bad. So the key
+	// stands still for each call that hangs or crashes, until that event is alone. With On, the other slots go on.
+	{[]pairPromise{during, noWorse}, excuse{delay: halvings * pairTimeout}, func(c pairCase) bool {
+		return c.many && c.has("hanging")
+	}},
+	{[]pairPromise{during, noWorse}, excuse{delay: halvings * crashTime}, func(c pairCase) bool {
+		return c.many && c.has("crashing")
+	}},
+	// Each halving also costs two calls, which a rate counts like any others.
+	{[]pairPromise{during}, excuse{delay: 2 * halvings * rateGap}, func(c pairCase) bool {
+		return c.many && c.limit.Rate > 0 && c.trouble.badEvents > 0
 	}},
 }
 
-func (c pairCase) excusedEvents(promise pairPromise) (events int) {
+// excused adds up the exceptions that apply.
+func (c pairCase) excused(promise pairPromise) (sum excuse) {
 	for _, e := range pairExceptions {
-		if e.promise == promise && e.applies(c) {
-			events = max(events, e.events)
+		if slices.Contains(e.promises, promise) && e.applies(c) {
+			sum = excuse{max(sum.events, e.events), sum.delay + e.delay}
 		}
 	}
-	return events
+	return sum
 }
+
+func (c pairCase) has(trouble string) bool { return c.trouble.name == trouble }

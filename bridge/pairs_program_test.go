@@ -11,15 +11,17 @@ import (
 // Only the proportions matter: a request is much shorter than a run, and a run is much shorter than a backoff.
 const (
 	requestTime = 100 * time.Millisecond // of each request to the store
-	callTime    = 900 * time.Millisecond // of each call that succeeds
-	eventTime   = 100 * time.Millisecond // more for each of its events
+	runTime     = time.Second            // of a call that succeeds with one event
+	// Each further event adds one of these. Only with the second does a full call of OnMany end within the timeout.
+	slowEventTime, quickEventTime = 100 * time.Millisecond, 10 * time.Millisecond
 
 	pairSlots   = 10
-	pairTimeout = 5 * time.Second // too short for a full call of OnMany
+	pairTimeout = 5 * time.Second
 	pairBackoff = 10 * time.Second
 	pairLease   = time.Minute
 	pairExpiry  = 30 * time.Second
 	pairSnooze  = 2 * time.Second
+	rateGap     = 2 * time.Second // between two calls, with the option "rate"
 )
 
 // program has one receiver, a relay and a worker.
@@ -32,6 +34,8 @@ type program struct {
 	snoozes             bool // once for each event
 	subscribes          bool
 	quarantine          bool
+
+	eventTime time.Duration
 }
 
 type programOption struct {
@@ -44,7 +48,7 @@ var programOptions = []programOption{
 	{"OnTx", func(p *program) { p.inTx = true }},
 	{"order", func(p *program) { p.ordered = true }},
 	{"keys", func(p *program) { p.keys = 4 }},
-	{"rate", func(p *program) { p.limit.Rate = 0.5 }},
+	{"rate", func(p *program) { p.limit.Rate = 1 / rateGap.Seconds() }},
 	{"concurrency", func(p *program) { p.limit.Concurrency = 3 }},
 	{"expiry", func(p *program) { p.expiresAfter = pairExpiry }},
 	{"once", func(p *program) { p.maxAttempts = 1 }},
@@ -54,7 +58,7 @@ var programOptions = []programOption{
 }
 
 func programWith(options ...programOption) (name string, p program) {
-	p.keys = 1
+	p.keys, p.eventTime = 1, slowEventTime
 	var names []string
 	for _, o := range options {
 		names = append(names, o.name)
@@ -68,6 +72,21 @@ func (p program) canBeDeclared() bool { return !p.many || !p.inTx }
 
 // runsKeysSerially reports whether each key has one call at a time.
 func (p program) runsKeysSerially() bool { return p.ordered || p.many }
+
+func (p program) callTime(events int) time.Duration {
+	return runTime + time.Duration(events-1)*p.eventTime
+}
+
+// resizeTime is what it costs to halve a full call twice, after which it ends within the timeout.
+func (p program) resizeTime() time.Duration {
+	switch {
+	case !p.many || p.eventTime == quickEventTime:
+		return 0
+	case p.ordered:
+		return 2 * (pairTimeout + longestBackoff)
+	}
+	return 2 * pairTimeout
+}
 
 func (p program) options() waybill.Options {
 	options := waybill.Options{
@@ -107,7 +126,7 @@ func (p program) halfCapacity() traffic {
 	if p.limit.Concurrency > 0 {
 		parallel = min(parallel, p.limit.Concurrency)
 	}
-	cycle := callTime + time.Duration(events)*eventTime + requestsPerCall*requestTime
+	cycle := p.callTime(events) + requestsPerCall*requestTime
 	if p.snoozes {
 		calls++
 		cycle += requestsPerCall * requestTime

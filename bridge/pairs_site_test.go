@@ -25,8 +25,7 @@ import (
 // site runs a program through a trouble. Its application, relay and worker are separate processes, so that the relay
 // keeps what it has learned when the worker stops.
 type site struct {
-	program
-	trouble trouble
+	pairCase
 
 	t       *testing.T
 	ctx     context.Context
@@ -44,23 +43,23 @@ type site struct {
 const firstKey = "key0"
 
 // simulate returns what the application has fired, and what its receiver has seen.
-func simulate(t *testing.T, p program, load traffic, tr trouble) (log siteLog) {
+func simulate(t *testing.T, c pairCase, load traffic) (log siteLog) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		s := &site{
-			program: p, trouble: tr, t: t, ctx: ctx, path: filepath.Join(t.TempDir(), "site.db"), queue: newSharedQueue(),
+			pairCase: c, t: t, ctx: ctx, path: filepath.Join(t.TempDir(), "site.db"), queue: newSharedQueue(),
 			began: time.Now().Add(5 * time.Second), // by then, the relay has subscribed
 		}
 		defer s.running.Wait()
 		defer stop()
-		s.app = s.open(!p.subscribes)
+		s.app = s.open(!c.subscribes)
 		s.running.Go(s.runRelay)
 		s.running.Go(s.superviseWorker)
 		s.running.Go(func() { s.causeTrouble(load) })
 		s.running.Go(func() { s.fireSteadily(load) })
-		s.sleepUntil(tr.afterwards().to)
-		for end := s.now() + load.every + leeway; s.now() < end && !s.hasDelivered(tr.afterwards()); {
+		s.sleepUntil(c.afterwards().to)
+		for end := s.now() + load.every + leeway; s.now() < end && !s.hasDelivered(c.afterwards()); {
 			time.Sleep(time.Second)
 		}
 		stop()
@@ -68,7 +67,7 @@ func simulate(t *testing.T, p program, load traffic, tr trouble) (log siteLog) {
 		log = s.log
 	})
 	if *showCalls {
-		t.Logf("the calls with the trouble %q:%s", tr.name, log)
+		t.Logf("the calls with the trouble %q:%s", c.trouble.name, log)
 	}
 	return log
 }
@@ -215,7 +214,7 @@ func (s *site) receive(ctx context.Context, jobs []job) (err error) {
 		return tr.answer(ctx)
 	}
 	ready, snoozed := s.snoozeNew(events)
-	if len(ready) > 0 && !clock.Sleep(ctx, callTime+time.Duration(len(ready))*eventTime) {
+	if len(ready) > 0 && !clock.Sleep(ctx, s.callTime(len(ready))) {
 		return ctx.Err()
 	}
 	if processFrom(ctx).alive.Err() != nil {

@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -29,7 +30,7 @@ var sampledCases = []string{
 	"OnMany,expiry/stop",       // expired events were cancelled more slowly than new ones arrived
 	"rate,expiry/restart",      // the relay never forgot one long wait in the queue
 	"rate,snooze/outage",       // a rate made the probes rare
-	"order/plain-outage",       // the backlog of OnMany was broken into single calls
+	"plain/failing",            // OnMany was several times slower than On
 }
 
 // selectTroubles returns the troubles that a program goes through in this run.
@@ -55,24 +56,20 @@ func TestPairs(t *testing.T) {
 
 func checkPair(t *testing.T, p program, selected []trouble) {
 	t.Parallel()
-	load := p.halfCapacity()
-	control := simulate(t, p, load, noTrouble).firedIn(period{0, noTrouble.afterwards().to})
-	if late := control.slowerThan(load.every + noise); late > 0 {
-		t.Fatalf("without trouble, %d of %d events are late at %.2f a second", late, len(control), load.perSecond)
+	load, control := p.halfCapacity(), pairCase{p, noTrouble}
+	events := simulate(t, control, load).firedIn(period{0, control.afterwards().to})
+	if late := events.slowerThan(load.every + leeway); late > 0 {
+		t.Fatalf("without trouble, %d of %d events are late at %.2f a second", late, len(events), load.perSecond)
 	}
 	for _, tr := range selected {
 		t.Run(tr.name, func(t *testing.T) {
-			r := pairResult{pairCase{p, tr}, simulate(t, p, load, tr), control.slowest()}
-			r.check(t, during, sparedEventsKeepUp(r))
-			r.check(t, backlog, backlogIsCleared(r))
-			r.check(t, afterwards, newWorkSucceedsAsUsual(r))
+			c := pairCase{p, tr}
+			r := pairResult{c, simulate(t, c, load), events.slowest()}
+			if err := errors.Join(sparedEventsKeepUp(r), backlogIsCleared(r), newWorkSucceedsAsUsual(r)); err != nil {
+				t.Errorf("%s:\n%v", t.Name(), err)
+			}
 		})
 	}
-}
-
-type pairCase struct {
-	program
-	trouble trouble
 }
 
 type pairResult struct {
@@ -81,47 +78,36 @@ type pairResult struct {
 	usual time.Duration // all events of the control succeed within this time
 }
 
-// shortfall is the number of events that break a promise.
-type shortfall struct {
-	events  int
-	details string
-}
-
-// check fails the test unless the exceptions cover a shortfall.
-func (c pairCase) check(t *testing.T, broken pairPromise, s shortfall) {
-	t.Helper()
-	if allowed := c.excusedEvents(broken); s.events > allowed {
-		t.Errorf("%s: %s: %s", t.Name(), broken, s.details)
-	} else if s.events > 0 {
-		t.Logf("%s: an exception allows this: %s: %s", t.Name(), broken, s.details)
-	}
-}
-
 // During the trouble, good events that don't depend on it keep up.
-func sparedEventsKeepUp(r pairResult) shortfall {
-	fired := r.firedIn(period{0, r.trouble.during().to})
-	return r.lateAmong(fired.where(func(e *firedEvent) bool { return r.trouble.spares(r.program, e) }), leeway)
+func sparedEventsKeepUp(r pairResult) error {
+	return r.wantOnTime(during, r.firedIn(period{0, r.trouble.during().to}).where(r.spares), leeway)
 }
 
 // The events that the trouble has held up succeed as soon as the capacity and the declared waits allow.
-func backlogIsCleared(r pairResult) shortfall {
-	end, deadline := r.trouble.during().to, r.trouble.afterwards().from
-	fired := r.firedIn(period{0, end})
-	left := len(fired) - fired.doneBy(deadline)
-	return shortfall{left, fmt.Sprintf("%d of %d good events are left %s after the trouble", left, len(fired), deadline-end)}
+func backlogIsCleared(r pairResult) error {
+	excused, end := r.excused(backlog), r.trouble.during().to
+	events, deadline := r.firedIn(period{0, end}), r.afterwards().from+excused.delay
+	if left := len(events) - events.doneBy(deadline); left > excused.events {
+		return fmt.Errorf("%s: %d of %d good events are left %s after the trouble", backlog, left, len(events), deadline-end)
+	}
+	return nil
 }
 
 // After that, new events succeed as they do in the control.
-func newWorkSucceedsAsUsual(r pairResult) shortfall {
-	return r.lateAmong(r.firedIn(r.trouble.afterwards()), noise)
+func newWorkSucceedsAsUsual(r pairResult) error {
+	return r.wantOnTime(afterwards, r.firedIn(r.afterwards()), noise)
 }
 
-func (r pairResult) lateAmong(events firedEvents, extra time.Duration) shortfall {
-	late := events.slowerThan(r.usual + extra)
-	return shortfall{late, fmt.Sprintf(
-		"%d of %d good events took over %.0fs (%d never succeeded, the slowest took %.0fs), but in the control none took over %.1fs",
-		late, len(events), (r.usual + extra).Seconds(), events.slowerThan(forever), events.slowest().Seconds(), r.usual.Seconds(),
-	)}
+func (r pairResult) wantOnTime(promise pairPromise, events firedEvents, extra time.Duration) error {
+	excused := r.excused(promise)
+	limit := r.usual + extra + excused.delay
+	if late := events.slowerThan(limit); late > excused.events {
+		const text = "%s: %d of %d good events took over %.0fs (%d never succeeded, and the slowest of the others took %.0fs), " +
+			"but in the control none took over %.1fs"
+		return fmt.Errorf(text, promise, late, len(events), limit.Seconds(),
+			events.slowerThan(forever), events.slowest().Seconds(), r.usual.Seconds())
+	}
+	return nil
 }
 
 // TestOnManyIsNoWorseThanOn gives a program the same traffic and the same trouble before and after a change to OnMany.
@@ -132,27 +118,26 @@ func TestOnManyIsNoWorseThanOn(t *testing.T) {
 	for _, option := range append([]programOption{plain}, programOptions...) {
 		name, before := programWith(option)
 		after := before
-		after.many = true
+		after.many, after.eventTime = true, quickEventTime // otherwise one call at a time would be slower than the slots
 		if before.many || !after.canBeDeclared() {
 			continue
 		}
 		for _, tr := range selectTroubles(name) {
-			t.Run(name+"/"+tr.name, func(t *testing.T) {
-				t.Parallel()
-				load, fired := before.halfCapacity(), period{0, tr.afterwards().to}
-				on, many := simulate(t, before, load, tr).firedIn(fired), simulate(t, after, load, tr).firedIn(fired)
-				pairCase{after, tr}.check(t, noWorse, manyKeepsUpWithOn(on, many, fired.to))
-			})
+			t.Run(name+"/"+tr.name, func(t *testing.T) { compareWithOn(t, pairCase{before, tr}, pairCase{after, tr}) })
 		}
 	}
 }
 
 // However many good events On has finished at any time, OnMany has finished as many soon afterwards.
-func manyKeepsUpWithOn(on, many firedEvents, end time.Duration) (worst shortfall) {
-	for at := time.Duration(0); at+leeway <= end; at += time.Second {
-		if want, got := on.doneBy(at), many.doneBy(at+leeway); want-got > worst.events {
-			worst = shortfall{want - got, fmt.Sprintf("On had finished %d good events after %s, but OnMany only %d after %s", want, at, got, at+leeway)}
+func compareWithOn(t *testing.T, before, after pairCase) {
+	t.Parallel()
+	// Earlier events are left out, because it is chance which of them finish just before the trouble.
+	load, fired := before.halfCapacity(), period{warmUp + time.Second, before.afterwards().to}
+	on, many := simulate(t, before, load).firedIn(fired), simulate(t, after, load).firedIn(fired)
+	excused := after.excused(noWorse)
+	for at, lag := fired.from, leeway+excused.delay; at+lag <= fired.to; at += time.Second {
+		if want, got := on.doneBy(at), many.doneBy(at+lag); want-got > excused.events {
+			t.Fatalf("%s: On had finished %d good events after %s, but OnMany only %d after %s", t.Name(), want, at, got, at+lag)
 		}
 	}
-	return worst
 }

@@ -71,22 +71,26 @@ const (
 
 func (tr trouble) during() period { return period{warmUp, warmUp + tr.lasts} }
 
-// afterwards begins when a program has had the time to recover. At half of its capacity, it needs as long to clear a
+// pairCase is a program with a trouble.
+type pairCase struct {
+	program
+	trouble trouble
+}
+
+// afterwards begins when the program has had the time to recover. At half of its capacity, it needs as long to clear a
 // backlog as that took to build up.
-func (tr trouble) afterwards() period {
-	from := warmUp + 2*(tr.lasts+tr.wait) + leeway
-	if tr.burst { // it has been clearing this one from the start
-		from = warmUp + tr.lasts + 2*leeway
-	}
+func (c pairCase) afterwards() period {
+	standstill := c.trouble.lasts + c.trouble.wait + c.resizeTime()
+	from := warmUp + 2*standstill + leeway
 	return period{from, from + watchTime}
 }
 
-// spares reports whether a good event that is fired during the trouble doesn't depend on it.
-func (tr trouble) spares(p program, e *firedEvent) bool {
+// spares reports whether a good event doesn't depend on the trouble.
+func (c pairCase) spares(e *firedEvent) bool {
 	switch {
-	case tr.badEvents > 0:
-		return !p.ordered || e.key != firstKey
-	case tr.burst:
+	case c.trouble.badEvents > 0:
+		return !c.ordered || e.key != firstKey
+	case c.trouble.burst:
 		return e.key != firstKey
 	}
 	return false
