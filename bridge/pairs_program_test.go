@@ -118,7 +118,7 @@ func (p program) halfCapacity() traffic {
 	const requestsPerCall = 4 // such as the claim, the take and the ack
 	events, calls, parallel := 1, 1, pairSlots
 	if p.many {
-		events = 25 // halving a full call gives this size, which ends within the timeout
+		events = 25 // halving a full call gives this size, which always ends within the timeout
 	}
 	if p.runsKeysSerially() {
 		parallel = p.keys

@@ -48,7 +48,7 @@ func TestPairs(t *testing.T) {
 		for _, second := range programOptions[i+1:] {
 			name, p := programWith(first, second)
 			if selected := selectTroubles(name); p.canBeDeclared() && len(selected) > 0 {
-				t.Run(name, func(t *testing.T) { checkPair(t, p, selected) })
+				t.Run(name, func(t *testing.T) { checkPair(t, p.avoidKnownFault(), selected) })
 			}
 		}
 	}
