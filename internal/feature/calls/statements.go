@@ -45,7 +45,8 @@ const stillFollows = `status <> 'claimed' AND leader_id = @leader AND leader_cla
        AND (claimed_at IS NULL OR claimed_at < @claimed_at)`
 
 // isUntried selects rows without a key that no receiver has seen. A key would change the idempotency key of the others.
-const isUntried = `target = '' AND starts = 0 AND last_error = ''`
+// It goes by the claim, because neither a run that a stop has interrupted nor an operator's retry leaves any other trace.
+const isUntried = `target = '' AND claimed_at IS NULL`
 
 func (d dialect) statements() *statements {
 	pending := d.delivery + d.byDue + ` WHERE status = 'pending' AND receiver = @receiver AND `

@@ -275,3 +275,44 @@ func TestABacklogFromBeforeOnManyGathers(t *testing.T) {
 		}
 	}, stores.Options{Shared: true})
 }
+
+// The deploy that brings OnMany interrupts runs, and an operator may retry old failures afterwards.
+func TestADeliveryThatHasRunKeepsItsIdempotencyKey(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		var keys sync.Map // by delivery
+		check := func(d *waybill.Delivery) {
+			if first, _ := keys.LoadOrStore(d.ID, d.IdempotencyKey()); first != d.IdempotencyKey() {
+				t.Errorf("delivery %d has a new idempotency key", d.ID)
+			}
+		}
+		reg := waybill.NewRegistry()
+		waybill.Declare[change](reg, "change")
+		waybill.On(reg, "index", func(ctx context.Context, c change) error {
+			if check(waybill.DeliveryFrom(ctx)); c.Name == "f" {
+				return waybill.Permanent(errBad)
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		before := &testBundle{t: t, store: db.Open(reg)}
+		before.fire(strings.Repeat("sf", 20))
+		stop := before.start(bridge.Options{Slots: 20, Drain: time.Millisecond, Logger: slog.New(slog.DiscardHandler)})
+		time.Sleep(5 * time.Second)
+		stop()
+
+		b := setup(t, db, waybill.Options{}, func(ctx context.Context, _ string, _ int) error {
+			for _, d := range waybill.DeliveriesFrom(ctx) {
+				check(d)
+			}
+			time.Sleep(100 * time.Millisecond)
+			return nil
+		})
+		must(b.store.Retry(t.Context(), store.Filter{Limit: -1}))
+		b.start(bridge.Options{Slots: 1})
+		time.Sleep(20 * time.Second)
+		if n := db.Count("history WHERE outcome = 'succeeded'"); n != 40 {
+			t.Errorf("%d of 40 deliveries have succeeded", n)
+		}
+	}, stores.Options{Shared: true})
+}
