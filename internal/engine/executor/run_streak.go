@@ -9,12 +9,14 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/calls"
+	"github.com/waybill-go/waybill/store"
 )
 
 // The error of a whole call doesn't say whether one event is bad or the destination is down. Splitting the call at once
 // is right for the first, but would break the backlog into single events in the second. So a worker splits, and watches
 // the result: if several different events fail on their own and nothing succeeds in between, it assumes an outage. It
-// counts that for each key and for the whole receiver, because a single tenant can be down too.
+// counts that for each key and for the whole receiver, because a single tenant can be down too. Unavailable from several
+// keys is evidence enough, because keys take turns, and would all be split before the first event is alone.
 //
 // Only a delivery's first failure counts, because the retries of known bad events say nothing about the destination.
 // Each worker counts for itself, so a larger fleet has a few more single calls at the start of an outage.
@@ -40,6 +42,7 @@ type doubt struct {
 type streak struct {
 	began, last time.Time
 	alone       []int64   // up to outageAfter deliveries
+	unavailable []string  // up to outageAfter keys
 	calls       int       // in this round
 	succeededAt time.Time // when that run began
 }
@@ -63,7 +66,7 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) doubt {
 	if o.kind != failed || !o.failure.mayBeOutage() {
 		return doubt{}
 	}
-	found, succeededAt := e.streaks.noteFailure(d, r.call, ended)
+	found, succeededAt := e.streaks.noteFailure(d, r.call, o.failure.DeferredAs == store.Unavailable, ended)
 	if r.call == nil && d.Attempt >= d.MaxAttempts && !o.failure.Deferred {
 		ctx, cancel := context.WithTimeout(e.runs, d.Lease/20)
 		defer cancel()
@@ -98,12 +101,12 @@ func (s *streaks) streakOf(key receiverKey, now time.Time) *streak {
 }
 
 // noteFailure also returns the last success of the delivery's key. c is nil if the delivery ran alone.
-func (s *streaks) noteFailure(d *waybill.Delivery, c *call, ended time.Time) (found doubt, succeededAt time.Time) {
+func (s *streaks) noteFailure(d *waybill.Delivery, c *call, isUnavailable bool, ended time.Time) (found doubt, succeededAt time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ofReceiver, ofKey := s.streakOf(receiverKey{d.Receiver, ""}, ended), s.streakOf(receiverKey{d.Receiver, d.Target}, ended)
 	for _, k := range []*streak{ofReceiver, ofKey} {
-		if k.add(d, c == nil, ended); len(k.alone) == outageAfter {
+		if k.add(d, c == nil, isUnavailable, ended); k.isOutage() {
 			found.outageSince = k.began
 		}
 	}
@@ -116,15 +119,23 @@ func (s *streaks) noteFailure(d *waybill.Delivery, c *call, ended time.Time) (fo
 	return found, ofKey.succeededAt
 }
 
-func (k *streak) add(d *waybill.Delivery, alone bool, ended time.Time) {
+func (k *streak) isOutage() bool { return max(len(k.alone), len(k.unavailable)) == outageAfter }
+
+func (k *streak) add(d *waybill.Delivery, alone, isUnavailable bool, ended time.Time) {
 	if k.began.IsZero() || d.ClaimedAt.Sub(k.last).Abs() > forgetStreakAfter {
 		*k = streak{began: d.ClaimedAt, last: ended, succeededAt: k.succeededAt}
 	}
 	if d.Attempt > 1 || !d.DeferredAt.IsZero() {
+		if isUnavailable && k.isOutage() { // probes find the good events, so splitting the backlog again would gain nothing
+			k.last = ended
+		}
 		return
 	}
 	k.last = ended
 	if alone && len(k.alone) < outageAfter && !slices.Contains(k.alone, d.ID) {
 		k.alone = append(k.alone, d.ID)
+	}
+	if isUnavailable && len(k.unavailable) < outageAfter && !slices.Contains(k.unavailable, d.Target) {
+		k.unavailable = append(k.unavailable, d.Target)
 	}
 }

@@ -167,6 +167,37 @@ func TestAnOutageLeavesTheBacklogInLargeCalls(t *testing.T) {
 	}
 }
 
+// No new event fails for the first time here, so only the probes show that the outage goes on.
+func TestALongOutageLeavesTheBacklogInLargeCalls(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const back = 4 * time.Minute
+		s := newStream(t, stores.SQLite(t), waybill.Options{}, downUntil(back, waybill.Unavailable(errBad)))
+		s.feed(100, back+10*time.Second, time.Second)
+		s.wantDone(noneIsBad, back, 10*time.Second)
+		if sizes := s.callsBetween(back, time.Hour); len(sizes) > 12 {
+			t.Errorf("100 events needed %d calls: %v", len(sizes), sizes)
+		}
+	})
+}
+
+// Keys take turns, so all of them would be split all the way down before the first event is alone.
+func TestAnOutageDoesNotSplitTheCallsOfEveryKey(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const keys, back = 10, 20 * time.Second
+		flow := &waybill.Flow{Limit: waybill.Limit{Rate: 2}, Key: waybill.KeyOf(func(c change) string {
+			return strconv.Itoa(must(strconv.Atoi(strings.TrimSpace(c.Name))) % keys)
+		})}
+		s := newStream(t, stores.SQLite(t), waybill.Options{Flow: flow}, downUntil(back, waybill.Unavailable(errBad)))
+		s.feed(20*keys, back+15*time.Second, time.Second)
+		s.wantDone(noneIsBad, back, 15*time.Second)
+		if sizes := s.callsBetween(back, time.Hour); len(sizes) > 2*keys {
+			t.Errorf("%d keys needed %d calls: %v", keys, len(sizes), sizes)
+		}
+	})
+}
+
 func TestABriefOutageCostsNoLastAttempt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
