@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/killed"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
@@ -65,7 +66,11 @@ func crashEvidence(suspects []*read.Suspect) string {
 		all = append(all, fmt.Sprintf("%s (%d lost, %d finished)", workName(s.WorkKind), s.Lost, s.Finished))
 	}
 	text := "They were running " + phrase.List(all) + "."
-	if d, found := mostLost(suspects); found {
+	switch d, found := mostLost(suspects); {
+	case !found:
+	case d.LostRuns < store.AloneAfter:
+		text += fmt.Sprintf(" Delivery %d was alone in its call when its worker died.", d.ID)
+	default:
 		text += fmt.Sprintf(" Delivery %d has lost %d runs, more than any other.", d.ID, d.LostRuns)
 	}
 	text += " Harmless work also loses its runs in a crash."
@@ -76,7 +81,8 @@ func crashEvidence(suspects []*read.Suspect) string {
 	return text
 }
 
-// mostLost returns the delivery that has lost more runs than any other, and at least three.
+// mostLost returns the delivery that has lost more runs than any other, and at least three. One of OnMany can have fewer,
+// because a lost call only counts for its first delivery.
 func mostLost(suspects []*read.Suspect) (most store.Delivery, found bool) {
 	for _, s := range suspects {
 		for _, d := range s.Deliveries {
@@ -85,7 +91,7 @@ func mostLost(suspects []*read.Suspect) (most store.Delivery, found bool) {
 			}
 		}
 	}
-	return most, found && most.LostRuns >= store.AloneAfter
+	return most, found && (most.LostRuns >= store.AloneAfter || killed.IsAside(most))
 }
 
 // crashRemedy only suggests a cancel if other deliveries of the same kind have finished.

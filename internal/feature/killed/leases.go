@@ -19,6 +19,11 @@ import (
 // innocent deliveries beside the cause within a minute.
 const earlyRuns = 2
 
+const asideError = "its worker died during its last run"
+
+// IsAside reports whether a delivery is sitting out its lease as a pending row, because it may have crashed its worker.
+func IsAside(d store.Delivery) bool { return d.Status == waybill.Pending && d.LastError == asideError }
+
 // endLeasesOf makes relays of every release claim the rows of a dead process as expired.
 //
 // A suspect has to sit out its lease instead. If its dead run would use up a concurrency meanwhile, such as the one call
@@ -84,7 +89,7 @@ func (w *Watcher) wasInDoubt(ctx context.Context, d store.Delivery) bool {
 func (w *Watcher) setAside(ctx context.Context, claim waybill.Message) error {
 	db := port.Of(w.store).Tables()
 	err := db.Write(ctx, sqldb.Exec(feature.SQL(db).setAside, named.Args{
-		"id": claim.DeliveryID, "claimed_at": claim.ClaimedAt, "error": "its worker died during its last run",
+		"id": claim.DeliveryID, "claimed_at": claim.ClaimedAt, "error": asideError,
 	}))
 	if err == nil {
 		_, err = w.store.Extend(ctx, claim, 0) // this only finds a cancelled run

@@ -38,15 +38,20 @@ func TestADeadRunDoesNotKeepOthersWaiting(t *testing.T) {
 
 func TestTheStatusNamesASuspectThatIsSetAside(t *testing.T) {
 	t.Parallel()
-	scenario(t, "OnMany", options{inCalls: true, sqlite: true}, func(b *testBundle) {
-		b.fire(1, poison)
-		b.fire(5, video(time.Millisecond))
-		b.start(1)
-		b.pass(time.Minute)
-		report, err := ops.Status(b.ctx, b.store, nil)
-		b.check(err)
-		if text := fmt.Sprintf("%+v", report.Problems); !strings.Contains(text, "Delivery 1 has lost 3 runs") {
-			b.Errorf("the problems are %s", text)
-		}
-	})
+	for before, evidence := range map[int]string{0: "Delivery 1 has lost 3 runs", 3: "Delivery 4 was alone in its call"} {
+		scenario(t, evidence, options{inCalls: true, sqlite: true}, func(b *testBundle) {
+			b.fire(before, video(time.Millisecond))
+			b.fire(1, poison)
+			b.fire(5, video(time.Millisecond))
+			b.start(1)
+			b.pass(time.Minute)
+			report, err := ops.Status(b.ctx, b.store, nil)
+			b.check(err)
+			text := fmt.Sprintf("%+v", report.Problems)
+			// A cancel is only advised if the crashed workers have finished other videos.
+			if !strings.Contains(text, evidence) || (before > 0 && !strings.Contains(text, fmt.Sprint("bridge cancel ", before+1))) {
+				b.Errorf("the problems are %s", text)
+			}
+		})
+	}
 }
