@@ -29,7 +29,7 @@ func TestOtherCommandOfACrashLoop(t *testing.T) {
 		"no tie":           {suspects: []*read.Suspect{mail, suspect("pdf", "", "", 1)}},
 		"backticks":        {suspects: []*read.Suspect{suspect("q", "`a`", "`a`", 0), suspect("q", "`b`", "`b`", 0)}},
 	} {
-		evidence, advice := crashEvidence(c.suspects), crashRemedy(c.suspects).Advice
+		evidence, advice := crashEvidence(c.suspects), crashRemedy(&read.State{}, c.suspects).Advice
 		if !strings.Contains(advice, c.want) || c.want == "" && strings.Contains(evidence+advice, "`") {
 			t.Errorf("%s: want the other command %q in:\n%s\n%s", name, c.want, evidence, advice)
 		}
