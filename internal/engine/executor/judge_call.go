@@ -50,7 +50,7 @@ func (j judge) divide(r *run, whole result) []result {
 		results[0].failure = f
 	case whole.onlyWaits(receiver) && receiver.Flow.Ordered: // the others wait behind the first anyway
 		results[0].outcome = whole.outcome
-	case whole.onlyWaits(receiver) && (isDown || !f.mayBeOutage()):
+	case whole.onlyWaits(receiver) && (isDown || r.doubt.waitsWhole || !f.mayBeOutage()):
 		for i := range results {
 			if results[i].kind = following; isDown && c.Limit > 0 { // the split that has limited them was in vain
 				results[i].limit = receiver.MaxEvents

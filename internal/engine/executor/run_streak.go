@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/calls"
+	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -33,6 +34,9 @@ const (
 type doubt struct {
 	outageSince time.Time // zero unless the destination seems to be down
 	endsRound   bool      // during an outage, the key has run out of events or has had its callsPerRound
+	// waitsWhole is set if a costly call has returned Unavailable, and nothing suggests yet that one event is the cause.
+	// A split would leave the backlog in about eight calls, whereas a probe's success shows the same a little later.
+	waitsWhole bool
 	// splitAt is set if a delivery has failed on its last attempt, and nothing has been seen to succeed since the call
 	// whose split left it alone.
 	splitAt time.Time
@@ -66,7 +70,11 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) doubt {
 	if o.kind != failed || !o.failure.mayBeOutage() {
 		return doubt{}
 	}
-	found, succeededAt := e.streaks.noteFailure(d, r.call, o.failure.DeferredAs == store.Unavailable, ended)
+	isUnavailable := o.failure.DeferredAs == store.Unavailable
+	found, succeededAt := e.streaks.noteFailure(d, r.call, isUnavailable, ended)
+	if isUnavailable && r.call != nil && r.call.Limit == 0 && isCostly(r.receiver, o.took) {
+		found.waitsWhole = d.DeferredAt.IsZero() || succeededAt.Before(d.DeferredAt)
+	}
 	if r.call == nil && d.Attempt >= d.MaxAttempts && !o.failure.Deferred {
 		ctx, cancel := context.WithTimeout(e.runs, d.Lease/20)
 		defer cancel()
@@ -75,6 +83,13 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) doubt {
 		}
 	}
 	return found
+}
+
+// isCostly reports whether a key can have one call a second at most.
+func isCostly(receiver *waybill.Receiver, took time.Duration) bool {
+	rules := flow.Declared(receiver)
+	isLow := func(rate float64) bool { return rate > 0 && rate <= 1 }
+	return took >= time.Second || isLow(rules.Limit.Rate) || isLow(rules.PerKey.Rate)
 }
 
 // noteSuccess only remembers keys that have had failures, because there can be millions of others.

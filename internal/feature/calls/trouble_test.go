@@ -123,6 +123,7 @@ func downUntil(back time.Duration, err error) func(context.Context, time.Duratio
 func TestBadEventsOnlyDelayThemselves(t *testing.T) {
 	t.Parallel()
 	few, run := func(n int) bool { return n%100 == 25 }, func(n int) bool { return n >= 20 && n < 80 }
+	one, oneASecond := func(n int) bool { return n == 25 }, &waybill.Flow{Limit: waybill.Limit{Rate: 1}}
 	for name, c := range map[string]struct {
 		options waybill.Options
 		isBad   func(int) bool
@@ -132,6 +133,7 @@ func TestBadEventsOnlyDelayThemselves(t *testing.T) {
 		"errors":                 {waybill.Options{}, few, errBad, 3 * time.Second},
 		"errors and one attempt": {waybill.Options{MaxAttempts: 1}, few, errBad, 3 * time.Second},
 		"Unavailable":            {waybill.Options{}, few, waybill.Unavailable(errBad), 3 * time.Second},
+		"Unavailable and a rate": {waybill.Options{Flow: oneASecond}, one, waybill.Unavailable(errBad), 25 * time.Second},
 		"a run of errors":        {waybill.Options{MaxEvents: 20}, run, errBad, 10 * time.Second},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -178,6 +180,17 @@ func TestALongOutageLeavesTheBacklogInLargeCalls(t *testing.T) {
 		if sizes := s.callsBetween(back, time.Hour); len(sizes) > 12 {
 			t.Errorf("100 events needed %d calls: %v", len(sizes), sizes)
 		}
+	})
+}
+
+func TestAnOutageDoesNotSplitCostlyCalls(t *testing.T) {
+	t.Parallel()
+	const back = 25 * time.Second
+	bubble.Test(t, func(t *testing.T) {
+		flow := &waybill.Flow{Limit: waybill.Limit{Rate: 12, Per: time.Minute}}
+		s := newStream(t, stores.SQLite(t), waybill.Options{Flow: flow}, downUntil(back, waybill.Unavailable(errBad)))
+		s.feed(100, back+16*time.Second, time.Second)
+		s.wantDone(noneIsBad, back, 16*time.Second)
 	})
 }
 
