@@ -14,6 +14,7 @@ import (
 // expiry is what a relay knows about the receivers of its lane that have ExpiresAfter.
 type expiry struct {
 	receivers map[string]*expiring // nil if there are none
+	total     int                  // how many rows this relay has cancelled as expired
 	refused   bool                 // the database didn't accept the last cancellations
 	failedAt  time.Time            // when a transaction with a claim and its cancellations last failed
 	stale     int                  // how many rows the last claim had, if it was full and all of them had expired
@@ -63,11 +64,12 @@ type cancellations struct {
 	results []store.AckResult
 }
 
-// cancel cancels the rows that are too late, and returns the others.
-func (e expiry) cancel(ctx context.Context, in store.Store, rows []store.Claimed) (rest []store.Claimed, c cancellations, err error) {
+// cancel cancels the rows that are too late, and returns the others. It also returns a row that keeps crashing workers,
+// because that has to fail and block its ordered key, unless the store has already passed over it.
+func (r *Relay) cancel(ctx context.Context, in store.Store, rows []store.Claimed) (rest []store.Claimed, c cancellations, err error) {
 	for _, row := range rows {
-		if e.isTooLate(row) {
-			c.rows, c.acks = append(c.rows, row), append(c.acks, e.receivers[row.Receiver].ack(row))
+		if r.expiry.isTooLate(row) && (row.TooLate || !r.crashes(row)) {
+			c.rows, c.acks = append(c.rows, row), append(c.acks, r.expiry.receivers[row.Receiver].ack(row))
 		} else {
 			rest = append(rest, row)
 		}
@@ -98,7 +100,7 @@ func (r *Relay) cancelExpired(ctx context.Context, rows []store.Claimed) []store
 	if !slices.ContainsFunc(rows, r.expiry.isTooLate) {
 		return rows
 	}
-	rest, cancelled, err := r.expiry.cancel(context.WithoutCancel(ctx), r.store, rows)
+	rest, cancelled, err := r.cancel(context.WithoutCancel(ctx), r.store, rows)
 	if err != nil && !r.expiry.refused {
 		r.log.Warn("expired deliveries not cancelled, so they are left to the workers", "error", err)
 	}
@@ -123,6 +125,7 @@ func (r *Relay) reportCancelled(c cancellations) {
 		case store.Cancelled:
 			r.tally.Add(store.Tally{Receiver: row.Receiver, Cancelled: 1})
 		case store.Recorded:
+			r.expiry.total++
 			receiver.unlogged, receiver.lastExpired = receiver.unlogged+1, row.DeliveryID
 			r.tally.Add(record.Tally(row.Receiver, c.acks[i]))
 			if r.config.Hooks.Expired != nil {
@@ -148,6 +151,7 @@ func (r *Relay) logExpired(gap time.Duration) {
 }
 
 // extraClaims limits the claims in a row that leave out other receivers, so that a stale backlog doesn't stop the lane.
+// They end sooner once they have cancelled largestStaleClaim rows, because a claim that drops in bulk takes much longer.
 const extraClaims = 20
 
 // extraClaim gives receivers with limits another claim if expired rows have used up their part of the last one. In a busy
@@ -155,14 +159,22 @@ const extraClaims = 20
 type extraClaim struct {
 	receivers []string
 	inARow    int
+	tooLate   int // rows of those claims
 }
 
 // after returns the extra claim that follows a claim of rows, or the zero value.
-func (last extraClaim) after(rows []store.Claimed) (next extraClaim) {
+func (last extraClaim) after(rows []store.Claimed) extraClaim {
+	next := extraClaim{inARow: last.inARow + 1, tooLate: last.tooLate}
 	for _, row := range rows {
-		if row.TooLate && last.inARow < extraClaims && !slices.Contains(next.receivers, row.Receiver) {
-			next = extraClaim{append(next.receivers, row.Receiver), last.inARow + 1}
+		if !row.TooLate {
+			continue
 		}
+		if next.tooLate++; !slices.Contains(next.receivers, row.Receiver) {
+			next.receivers = append(next.receivers, row.Receiver)
+		}
+	}
+	if next.receivers == nil || next.inARow > extraClaims || next.tooLate >= largestStaleClaim {
+		return extraClaim{}
 	}
 	return next
 }

@@ -21,6 +21,9 @@ const (
 	droppingFor = 2 * time.Second
 	// largestStaleClaim keeps a transaction short, because it blocks all other writers of SQLite.
 	largestStaleClaim = 500
+	// beginPatience limits the wait for a transaction. On MySQL the application can hold all connections for those, while
+	// an ordinary claim has a pool of its own.
+	beginPatience = 500 * time.Millisecond
 )
 
 var errNotCancelled = errors.New("the store has left expired deliveries claimed")
@@ -57,9 +60,15 @@ func (r *Relay) dropAndMove(ctx context.Context, room int) (claimed int, done bo
 	lane := r.lane
 	var rows []store.Claimed
 	var dropped cancellations
-	err = r.port.RelayTransaction(context.WithoutCancel(ctx), func(ctx context.Context, _ any, in store.Store) (err error) {
+	begin := context.WithoutCancel(ctx)
+	if !r.port.HasOneWriter() { // there, an ordinary claim would wait just as long
+		var cancel func()
+		begin, cancel = context.WithTimeout(begin, beginPatience)
+		defer cancel()
+	}
+	err = r.port.RelayTransaction(begin, func(ctx context.Context, _ any, in store.Store) (err error) {
 		r.lane = lane // the store may call this function again
-		rows, dropped, err = r.claimAndCancel(ctx, in, room)
+		rows, dropped, err = r.claimAndCancel(context.WithoutCancel(ctx), in, room)
 		return err
 	})
 	if err != nil {
@@ -82,7 +91,7 @@ func (r *Relay) claimAndCancel(ctx context.Context, in store.Store, room int) (r
 	if rows, err = r.claim(ctx, in, max(room, min(4*r.expiry.stale, largestStaleClaim))); err != nil {
 		return nil, c, err
 	}
-	if rows, c, err = r.expiry.cancel(ctx, in, rows); err != nil {
+	if rows, c, err = r.cancel(ctx, in, rows); err != nil {
 		return nil, c, err
 	}
 	if slices.Contains(c.results, store.Busy) {

@@ -281,7 +281,8 @@ func (r *Relay) pollAndWait(ctx context.Context) {
 	}
 }
 
-// pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed.
+// pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed. Expired rows don't
+// count, because one claim can drop more of them than the whole limit.
 func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err error) {
 	r.lane = laneState{}
 	for total := 0; ctx.Err() == nil; {
@@ -289,11 +290,12 @@ func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err erro
 		if limit > 0 {
 			batch = min(batch, limit-total)
 		}
+		expiredBefore := r.expiry.total
 		claimed, more, err := r.poll(ctx, batch)
 		if err != nil {
 			return false, err
 		}
-		total += claimed
+		total += claimed - (r.expiry.total - expiredBefore)
 		keysWait := claimed > 0 && !r.lane.again.at.IsZero() // they continue if their runs have ended
 		if (!more && !keysWait) || (limit > 0 && total >= limit) {
 			return true, nil
