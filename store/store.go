@@ -28,6 +28,9 @@ import (
 // Waybill then finds that store's tables, which most features need. A store of your own lacks them. Relays refuse order
 // and limits with it, and it has no schedules, subscriptions, rows from SQL, cancel of a run or Asynq Inspector.
 //
+// Some calls happen inside a transaction, such as a relay's Claim and Ack while it cancels expired deliveries. To see
+// those too, wrap the store that Transaction passes to its function.
+//
 // Each step of the protocol is atomic and commits alone. A step after a claim changes a row only if the row still
 // has that claim. Every method bounds its own time. The clock is always the database's. All times are in UTC and
 // have microseconds.
