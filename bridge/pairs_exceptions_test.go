@@ -49,7 +49,7 @@ var pairExceptions = []struct {
 
 	// A key of OnMany has one call at a time, and the error of a whole call doesn't say which event is bad. So the key
 	// stands still for each call that hangs or crashes, until that event is alone. With On, the other slots go on.
-	{[]pairPromise{during, noWorse}, excuse{delay: halvings * pairTimeout}, func(c pairCase) bool {
+	{[]pairPromise{during, noWorse}, excuse{delay: hangingEvents * halvings * pairTimeout}, func(c pairCase) bool {
 		return c.many && c.has("hanging")
 	}},
 	{[]pairPromise{during, noWorse}, excuse{delay: halvings * crashTime}, func(c pairCase) bool {

@@ -27,11 +27,12 @@ type trouble struct {
 const (
 	longestBackoff = pairBackoff * 12 / 10 // with its jitter
 	resumeTime     = 10 * time.Second      // after Unavailable, as docs/failures.md promises
+	hangingEvents  = 2
 )
 
 var troubles = []trouble{
 	{name: "failing", lasts: 30 * time.Second, wait: longestBackoff, badEvents: 3, answer: answerError},
-	{name: "hanging", lasts: 30 * time.Second, wait: pairTimeout + longestBackoff, badEvents: 2, answer: answerNever},
+	{name: "hanging", lasts: 30 * time.Second, wait: pairTimeout + longestBackoff, badEvents: hangingEvents, answer: answerNever},
 	{name: "crashing", lasts: 40 * time.Second, wait: pairLease, badEvents: 1, answer: answerWithCrash},
 	{name: "false-outage", lasts: 30 * time.Second, wait: resumeTime, badEvents: 3, answer: answerUnavailable},
 	{name: "burst", lasts: 40 * time.Second, burst: true},
