@@ -56,12 +56,15 @@ var pairExceptions = []struct {
 		return c.many && c.has("crashing")
 	}},
 	// Each halving also costs two calls, and a rate counts them like any others.
-	{[]pairPromise{during}, excuse{delay: 2 * halvings * runTime}, func(c pairCase) bool {
+	{[]pairPromise{during, noWorse}, excuse{delay: 2 * halvings * runTime}, func(c pairCase) bool {
 		return c.many && c.trouble.badEvents > 0
 	}},
 	{[]pairPromise{during}, excuse{delay: 2 * halvings * rateGap}, func(c pairCase) bool {
 		return c.many && c.limit.Rate > 0 && c.trouble.badEvents > 0
 	}},
+	// Plain errors don't tell an outage from bad events, so about ten events are tried alone during this one. Each of
+	// them needs a call of its own afterwards, as docs/many.md explains.
+	{[]pairPromise{noWorse}, excuse{delay: 10 * runTime}, func(c pairCase) bool { return c.has("plain-outage") }},
 }
 
 // avoidKnownFault changes the one program that has a fault which we could fix, but haven't yet.
