@@ -44,7 +44,7 @@ func (f Failure) Outcome(receiver *waybill.Receiver, d *waybill.Delivery, endedA
 	default:
 		ack.Wait = receiver.Backoff.Wait(d.Attempt, random)
 	}
-	if usesAttempt(ack) && d.Attempt >= d.MaxAttempts {
+	if ack.IsAttempt() && d.Attempt >= d.MaxAttempts {
 		ack.Status = waybill.Failed
 		ack.Wait, ack.DeferredAs = 0, ""
 	}
@@ -56,9 +56,6 @@ func Expiry(claim waybill.Message, expiresAfter time.Duration) store.Ack {
 	text := stored.Expired + expiresAfter.String() + " after it became due"
 	return store.Ack{Message: claim, Status: waybill.Cancelled, Deferred: true, Error: text}
 }
-
-// usesAttempt is false for a deferral, until the receiver's GiveUpAfter has passed.
-func usesAttempt(ack store.Ack) bool { return !ack.Deferred || ack.Counts }
 
 // Tally returns what a recorded outcome adds to the counts of its receiver. A deferral adds nothing.
 func Tally(receiver string, ack store.Ack) store.Tally {
@@ -72,7 +69,7 @@ func Tally(receiver string, ack store.Ack) store.Tally {
 		did.ExpiredDeliveries = 1
 	case ack.Status == waybill.Cancelled:
 		did.Cancelled = 1
-	case ack.Status == waybill.Pending && usesAttempt(ack):
+	case ack.Status == waybill.Pending && (ack.IsAttempt() || ack.InDoubt):
 		did.Retried = 1
 	}
 	return did
