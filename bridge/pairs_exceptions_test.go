@@ -62,6 +62,14 @@ var pairExceptions = []struct {
 	{[]pairPromise{during}, excuse{delay: 2 * halvings * rateGap}, func(c pairCase) bool {
 		return c.many && c.limit.Rate > 0 && c.trouble.badEvents > 0
 	}},
+	// An event that snoozes is in two calls, so it can be held up twice.
+	{[]pairPromise{during, noWorse}, excuse{delay: 2 * halvings * runTime}, func(c pairCase) bool {
+		return c.many && c.snoozes && c.trouble.badEvents > 0
+	}},
+	// With a low rate, a call that returns Unavailable is only split when it runs again, which can take a minute.
+	{[]pairPromise{during, noWorse}, excuse{delay: time.Minute}, func(c pairCase) bool {
+		return c.many && c.limit.Rate > 0 && c.has("false-outage")
+	}},
 	// Plain errors don't tell an outage from bad events, so about ten events are tried alone during this one. Each of
 	// them needs a call of its own afterwards, as docs/many.md explains.
 	{[]pairPromise{noWorse}, excuse{delay: 10 * runTime}, func(c pairCase) bool { return c.has("plain-outage") }},

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -51,6 +52,15 @@ type streak struct {
 	succeededAt time.Time // when that run began
 }
 
+// failedRun is a failure that may belong to an outage.
+type failedRun struct {
+	*waybill.Delivery
+	call          *call // nil if the delivery ran alone
+	ended         time.Time
+	isUnavailable bool
+	parkedSince   time.Time // zero unless an earlier run has returned Unavailable too
+}
+
 type streaks struct {
 	mu      sync.Mutex
 	of      map[receiverKey]*streak // the empty key stands for the whole receiver
@@ -70,10 +80,13 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) doubt {
 	if o.kind != failed || !o.failure.mayBeOutage() {
 		return doubt{}
 	}
-	isUnavailable := o.failure.DeferredAs == store.Unavailable
-	found, succeededAt := e.streaks.noteFailure(d, r.call, isUnavailable, ended)
-	if isUnavailable && r.call != nil && r.call.Limit == 0 && isCostly(r.receiver, o.took) {
-		found.waitsWhole = d.DeferredAt.IsZero() || succeededAt.Before(d.DeferredAt)
+	f := failedRun{Delivery: d, call: r.call, ended: ended, isUnavailable: o.failure.DeferredAs == store.Unavailable}
+	if since := cmp.Or(o.failure.Since, d.DeferredAt); f.isUnavailable && since.Before(ended) { // a snooze doesn't count
+		f.parkedSince = since
+	}
+	found, succeededAt := e.streaks.noteFailure(f)
+	if f.isUnavailable && r.call != nil && r.call.Limit == 0 && isCostly(r.receiver, o.took) {
+		found.waitsWhole = f.parkedSince.IsZero() || succeededAt.Before(f.parkedSince)
 	}
 	if r.call == nil && d.Attempt >= d.MaxAttempts && !o.failure.Deferred {
 		ctx, cancel := context.WithTimeout(e.runs, d.Lease/20)
@@ -115,19 +128,19 @@ func (s *streaks) streakOf(key receiverKey, now time.Time) *streak {
 	return s.of[key]
 }
 
-// noteFailure also returns the last success of the delivery's key. c is nil if the delivery ran alone.
-func (s *streaks) noteFailure(d *waybill.Delivery, c *call, isUnavailable bool, ended time.Time) (found doubt, succeededAt time.Time) {
+// noteFailure also returns the last success of the delivery's key.
+func (s *streaks) noteFailure(f failedRun) (found doubt, succeededAt time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ofReceiver, ofKey := s.streakOf(receiverKey{d.Receiver, ""}, ended), s.streakOf(receiverKey{d.Receiver, d.Target}, ended)
+	ofReceiver, ofKey := s.streakOf(receiverKey{f.Receiver, ""}, f.ended), s.streakOf(receiverKey{f.Receiver, f.Target}, f.ended)
 	for _, k := range []*streak{ofReceiver, ofKey} {
-		if k.add(d, c == nil, isUnavailable, ended); k.isOutage() {
+		if k.add(f); k.isOutage() {
 			found.outageSince = k.began
 		}
 	}
-	if c != nil && !found.outageSince.IsZero() {
+	if f.call != nil && !found.outageSince.IsZero() {
 		ofKey.calls++
-		if found.endsRound = c.HasAll || ofKey.calls == callsPerRound; found.endsRound {
+		if found.endsRound = f.call.HasAll || ofKey.calls == callsPerRound; found.endsRound {
 			ofKey.calls = 0
 		}
 	}
@@ -136,21 +149,21 @@ func (s *streaks) noteFailure(d *waybill.Delivery, c *call, isUnavailable bool, 
 
 func (k *streak) isOutage() bool { return max(len(k.alone), len(k.unavailable)) == outageAfter }
 
-func (k *streak) add(d *waybill.Delivery, alone, isUnavailable bool, ended time.Time) {
-	if k.began.IsZero() || d.ClaimedAt.Sub(k.last).Abs() > forgetStreakAfter {
-		*k = streak{began: d.ClaimedAt, last: ended, succeededAt: k.succeededAt}
+func (k *streak) add(f failedRun) {
+	if k.began.IsZero() || f.ClaimedAt.Sub(k.last).Abs() > forgetStreakAfter {
+		*k = streak{began: f.ClaimedAt, last: f.ended, succeededAt: k.succeededAt}
 	}
-	if d.Attempt > 1 || !d.DeferredAt.IsZero() {
-		if isUnavailable && k.isOutage() { // probes find the good events, so splitting the backlog again would gain nothing
-			k.last = ended
+	if f.Attempt > 1 || !f.parkedSince.IsZero() {
+		if f.isUnavailable && k.isOutage() { // probes find the good events, so splitting the backlog again would gain nothing
+			k.last = f.ended
 		}
 		return
 	}
-	k.last = ended
-	if alone && len(k.alone) < outageAfter && !slices.Contains(k.alone, d.ID) {
-		k.alone = append(k.alone, d.ID)
+	k.last = f.ended
+	if f.call == nil && len(k.alone) < outageAfter && !slices.Contains(k.alone, f.ID) {
+		k.alone = append(k.alone, f.ID)
 	}
-	if isUnavailable && len(k.unavailable) < outageAfter && !slices.Contains(k.unavailable, d.Target) {
-		k.unavailable = append(k.unavailable, d.Target)
+	if f.isUnavailable && len(k.unavailable) < outageAfter && !slices.Contains(k.unavailable, f.Target) {
+		k.unavailable = append(k.unavailable, f.Target)
 	}
 }
