@@ -29,11 +29,14 @@ type result struct {
 	outcome
 	delivery *waybill.Delivery
 	expires  time.Time     // by this process's clock; zero if the delivery never expires
-	limit    int           // the most events that its later calls may have; 0 doesn't change that
-	next     int           // only for the first delivery: the most events that the key's next call may have
-	aside    time.Duration // how long an undecided delivery lets later ones go first
-	keyWaits time.Duration // only for an undecided first delivery: how long the others of its key wait
 	write    *record.Write // nil if the row stays as it is
+
+	// These are for the deliveries of a call.
+	limit     int           // the most events that its later calls may have; 0 doesn't change that
+	next      int           // only for the first one: the most events that the key's next call may have
+	aside     time.Duration // how long an undecided one lets later ones go first
+	keyWaits  time.Duration // only for an undecided first one: how long the others of its key wait
+	blameless bool          // it is undecided because of a stop, a cancel or the database, and not because of an error
 }
 
 // results returns a result for each delivery of a run. first is r.delivery, or a copy if its receiver is still running.

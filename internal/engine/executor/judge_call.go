@@ -10,9 +10,9 @@ import (
 )
 
 // A delivery only loses an attempt for an error that is known to be its own. If a whole call fails, its deliveries are
-// limited to calls of half the size, until the one at fault is alone and the usual rules apply. Without order,
-// the smaller calls start at once, because any wait would hold up all the events behind them. That only stops when the
-// destination seems to be down, as run_streak.go explains.
+// limited to calls of half the size, until the one at fault is alone and the usual rules apply. Without order, the
+// smaller calls start at once, because any wait would hold up all the events behind them. The splitting only stops when
+// the destination seems to be down, as run_streak.go explains.
 
 const (
 	// longestRest limits the wait between two calls of a key while its destination seems to be down.
@@ -47,7 +47,7 @@ func (j judge) divide(r *run, whole result) []result {
 	case f == nil, whole.kind == stopped, !c.started.Load(): // nothing is known about the others
 		results[0].outcome = whole.outcome
 	case f.interrupted: // an operator has cancelled one of them, which is no fault of the others
-		results[0].failure = f
+		results[0].failure, results[0].blameless = f, true
 	case whole.onlyWaits(receiver) && receiver.Flow.Ordered: // the others wait behind the first anyway
 		results[0].outcome = whole.outcome
 	case whole.onlyWaits(receiver) && (isDown || r.doubt.waitsWhole || !f.mayBeOutage()):
@@ -80,6 +80,7 @@ func (j judge) divideByReport(receiver *waybill.Receiver, failures map[int]*fail
 		case whole.kind == stopped && i == 0:
 			one.kind = stopped
 		case blameless:
+			one.blameless = true
 		case !f.mayBeShared():
 			one.kind = failed
 		case i == 0:
@@ -148,7 +149,7 @@ func (one result) inDoubt(receiver *waybill.Receiver, events int, now time.Time)
 	ack := store.Ack{Message: one.delivery.Claim(), Status: waybill.Pending, Wait: one.untilExpiry(one.delay, now)}
 	// A call that has been deferred for too long stays a deferral, or GiveUpAfter would begin again.
 	isOverdue := f.Outcome(receiver, one.delivery, one.endedAt(), 0).Counts
-	ack.Deferred = f.interrupted || isOverdue || (one.limit == 0 && one.delay == 0 && one.aside == 0)
+	ack.Deferred = one.blameless || isOverdue
 	ack.InDoubt = !ack.Deferred
 	if !receiver.Flow.Ordered {
 		ack.Postpone = min(one.untilExpiry(one.keyWaits, now), longestPause)
