@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
@@ -77,8 +78,9 @@ func TestWorkResumesAfterAStopThatOutlastsTheExpiry(t *testing.T) {
 		"concurrency":     {options: flow(waybill.Flow{Limit: single}), slots: 1, least: 20},
 		"latest":          {options: flow(waybill.Flow{Key: each, Ordered: true, Latest: true, Limit: single}), slots: 1, least: 20},
 	} {
+		onServers := soak.Size([]string{"many"}, []string{"many", "ordered", "plain, one slot"})
 		for _, kind := range stores.Kinds() {
-			if kind.Name == "sqlite" || name == "many" || name == "ordered" || name == "plain, one slot" {
+			if kind.Name == "sqlite" || slices.Contains(onServers, name) {
 				bubble.Run(t, name+"/"+kind.Name, func(t *testing.T) {
 					bubble.Slow(t)
 					p.play(newMailer(t, kind.New(t)))
