@@ -2172,7 +2172,7 @@ components:
                   description: Session is the number of a lock that ends with the process.
                   type: integer
               short_of_connections:
-                  description: ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's MaxConns.
+                  description: ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's MaxConns, or because the server had no connections to spare.
                   type: array
                   items:
                       type: string

@@ -5,7 +5,7 @@ import "context"
 // Room is how many runs of OnTx receivers a store has connections for.
 type Room struct {
 	Runs  int       // 0 if a worker need not limit them
-	Extra ExtraRoom // nil if there are never more than Runs
+	Extra ExtraRoom `dashboard:"show"` // nil if there are never more than Runs
 }
 
 // ExtraRoom has the connections that a database server can spare for a burst. It isn't safe for concurrent use.
