@@ -98,5 +98,6 @@ func (b *testBundle) expectHalvedCalls() {
 	st := b.open()
 	afterTheRecording(st)
 	b.runUntil(st, func() bool { return b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'index'")[0] == "0" })
-	b.equal("events in each call", b.ran, []string{"2", "2"})
+	// The running call was in doubt, and has now been lost too, so its events run alone. The others keep their limit.
+	b.equal("events in each call", b.ran, []string{"1", "1", "2"})
 }
