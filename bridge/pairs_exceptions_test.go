@@ -55,6 +55,10 @@ var pairExceptions = []struct {
 	{[]pairPromise{during, noWorse}, excuse{delay: halvings * crashTime}, func(c pairCase) bool {
 		return c.many && c.has("crashing")
 	}},
+	// Four crashes take a little longer than the expiry, so the oldest of the events behind them expire.
+	{[]pairPromise{during}, excuse{events: 50}, func(c pairCase) bool {
+		return c.many && c.has("crashing") && c.expiresAfter > 0
+	}},
 	// Each halving also costs two calls, and a rate counts them like any others.
 	{[]pairPromise{during, noWorse}, excuse{delay: 2 * halvings * runTime}, func(c pairCase) bool {
 		return c.many && c.trouble.badEvents > 0
