@@ -92,7 +92,7 @@ func (p *Replay) causes() string {
 		return fmt.Sprintf("That is expected if you have just changed your workers, so check again after %d more deliveries.",
 			enoughDeliveries)
 	}
-	if p.isClose(p.Today.Measured, p.Today.Replayed) {
+	if p.Workers > 0 && p.makesUpForMiss(p.demand.Waits(p.withWorkers(p.Workers+1), p.question.Load.Confidence).Long) {
 		return "The difference is small, but your workers have missed the goal, so plan for one more worker than the replay suggests."
 	}
 	if p.Today.Measured < p.Today.Replayed {
@@ -114,6 +114,13 @@ func (p *Replay) causes() string {
 	return "The cause can be " + strings.Join(causes, ", ") + ", a pause, or a slow database or queue" + remedy
 }
 
+// makesUpForMiss reports whether the lane has only narrowly missed its goal, and a replayed wait still meets it if the real
+// one is that much longer again. More workers don't achieve that if deliveries are waiting for their order or for a poll.
+func (p *Replay) makesUpForMiss(wait float64) bool {
+	measured, replayed := p.Today.Measured, p.Today.Replayed
+	return p.isClose(measured, replayed) && wait+measured-replayed <= p.Goal
+}
+
 // misses reports whether the given or running slots miss the goal.
 func (p *Replay) misses() bool {
 	return p.LongWait > p.Goal || (p.Today != nil && p.question.Load.Workers == 0)
@@ -129,6 +136,7 @@ func Inconclusive(r *Report) string {
 			return "some of the work is missing from the history or the file"
 		}
 	case p.question.Wait == 0:
+	case p.isDoubtful() && !p.isToday() && p.makesUpForMiss(p.LongWait): // a plan that has room for the difference
 	case p.isDoubtful() && p.misses() != (p.Today.Measured > p.Goal):
 		return "the replay doesn't match the measured wait"
 	case p.question.Load.Workers == 0 && !p.misses():

@@ -142,6 +142,37 @@ func TestAReplayGivesOneAnswer(t *testing.T) {
 	}
 }
 
+// Every delivery has waited half a second longer than in the replay, which gives 4 s for a goal of 4.2 s.
+func TestANarrowMissOnlyCallsForWorkersThatWouldHelp(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		workers, slots int
+		ordered        bool
+		helps, passes  bool
+	}{
+		"today's workers":        {workers: 4, slots: 20, helps: true},
+		"a plan with one more":   {workers: 4, slots: 25, helps: true, passes: true},
+		"order and idle workers": {workers: 10, slots: 50, ordered: true},
+		"order and a plan":       {workers: 10, slots: 55, ordered: true},
+	} {
+		tr, q := weekOfBursts(c.workers)
+		q.Wait, q.Load.Workers, tr.Receivers[0].Rules.Ordered = 4200*time.Millisecond, c.slots, c.ordered
+		for i := range tr.Jobs {
+			if tr.Jobs[i].Waited = float64(i%100/20) + 0.5; c.ordered {
+				tr.Jobs[i].Key = int32(1 + i%20)
+			}
+		}
+		r := replayOf(t, tr, q)
+		text := strings.Join(r.answer(), "\n")
+		if !r.Replay.Today.Disagrees || strings.Contains(text, "one more worker") != c.helps {
+			t.Errorf("%s: the answer is:\n%s", name, text)
+		}
+		if unknown := Inconclusive(r); (unknown == "") != c.passes || r.TooFewSlots() {
+			t.Errorf("%s: the check is inconclusive because %q, or it fails: %t", name, unknown, r.TooFewSlots())
+		}
+	}
+}
+
 func TestMissingWorkNeverScalesDown(t *testing.T) {
 	t.Parallel()
 	trace, q := weekOfBursts(10)
