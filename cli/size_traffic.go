@@ -164,7 +164,7 @@ func (f *sizeFlags) answer(flags *pflag.FlagSet) (forecast *advice.Report, err e
 			return nil, err
 		}
 	}
-	q.ProcessesGiven = flags.Changed("processes")
+	q.ProcessesGiven, q.SlotsGiven = flags.Changed("processes"), flags.Changed("slots")
 	if !flags.Changed("rate-limit") {
 		q.Load.RateLimit = 0 // the trace has the receivers' own limits
 	}

@@ -28,6 +28,8 @@ type Question struct {
 
 	// ProcessesGiven means that the user has chosen Processes. Otherwise a replay adds or removes workers with the slots.
 	ProcessesGiven bool
+	// SlotsGiven means that the user has chosen Load.Workers, even if those are the running slots.
+	SlotsGiven bool
 	// Missing says which work the history lacks, if the load's averages come from that history.
 	Missing string
 

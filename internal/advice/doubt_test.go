@@ -173,6 +173,22 @@ func TestANarrowMissOnlyCallsForWorkersThatWouldHelp(t *testing.T) {
 	}
 }
 
+// The answer for a busy key suggests this question.
+func TestTodaysSlotsInFewerWorkersAreNotTodaysWorkers(t *testing.T) {
+	t.Parallel()
+	tr, q := weekOfBursts(4)
+	running := q.Workers
+	q.Processes, q.ProcessesGiven, q.SlotsGiven = 1, true, true
+	p, err := NewReplay(q, tr, 1, running)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := p.answer()
+	if !strings.HasPrefix(lines[0], "Run 1 worker with 20 slots.") || !strings.HasPrefix(lines[1], "With 20 slots,") {
+		t.Errorf("got %q", lines)
+	}
+}
+
 func TestMissingWorkNeverScalesDown(t *testing.T) {
 	t.Parallel()
 	trace, q := weekOfBursts(10)

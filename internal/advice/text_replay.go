@@ -175,10 +175,15 @@ func (p *Replay) runningWorkers() int {
 	return cmp.Or(len(p.trace.WorkerSlots), p.workersFor(p.question.Running))
 }
 
-func (p *Replay) todaysWorkers() string { return "today's " + p.inWorkers(p.question.Running) }
+func (p *Replay) todaysWorkers() string {
+	if p.question.regroups() { // WorkerSlots may not be their size
+		return "today's " + slotsText(p.question.Running)
+	}
+	return "today's " + p.inWorkers(p.question.Running)
+}
 
 func (p *Replay) givenWorkers() string {
-	if p.Slots == p.question.Running {
+	if p.Slots == p.question.Running && !p.question.regroups() {
 		return p.todaysWorkers()
 	}
 	return slotsText(p.Slots)

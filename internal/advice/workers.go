@@ -83,12 +83,15 @@ func (q *Question) sizeWorkers(running Workers, sizes []int) {
 		}
 	}
 	switch {
-	case q.ProcessesGiven && q.Load.Workers > 0 && q.Load.Workers != q.Running:
+	case q.ProcessesGiven && q.Load.Workers > 0 && (q.Load.Workers != q.Running || (q.SlotsGiven && q.regroups())):
 		q.workerSlots = max(1, q.Load.Workers/q.Processes)
 	default:
 		q.workerSlots = cmp.Or(common, q.Running/q.runningWorkers, share.DefaultSlots)
 	}
 }
+
+// regroups reports whether the question divides the slots among another number of workers than are running.
+func (q Question) regroups() bool { return q.ProcessesGiven && q.Processes != q.runningWorkers }
 
 // replayed describes the workers that have that many slots between them.
 func (q Question) replayed(slots int) traffic.Slots {
