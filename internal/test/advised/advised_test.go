@@ -26,7 +26,8 @@ import (
 //
 // Beyond the soak's range, two seeds are known to fail. In 107 (local queues with several busy receivers), the advised
 // workers miss the goal. In 42 (OnMany with growth and an outage), the planner says that no number is enough, although
-// four workers are.
+// four workers are. Seed 0 has the same setup as 107, and misses its goal in about one run of 16, because the replay doesn't
+// model a queue for each process.
 var seeds = flag.String("seeds", soak.Size("4,10,12,13,16,18,23,31", "0-39"), "seeds and ranges, such as 7,20-29")
 
 // wasteful has the seeds that are known to get too many workers, with the reason. They still have to meet their goal.
