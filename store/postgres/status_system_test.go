@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/feature/deferral"
 	"github.com/waybill-go/waybill/internal/feature/figures"
+	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/ops"
@@ -30,7 +31,12 @@ WITH e AS (INSERT INTO waybill.event (name, version, payload) SELECT 'filled', 1
 INSERT INTO waybill.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at)
 SELECT id, 'crm', sha256(''), 20, now() - interval '1 hour', now() - interval '1 hour' FROM e`, rows)
 	status := func() (read int, r *ops.Receiver) {
-		run(t, pool, "VACUUM ANALYZE waybill.delivery, waybill.history")
+		// Any other snapshot, such as autovacuum's in a catalog, keeps VACUUM from removing the old versions of the rows.
+		poll.Until(t, "the removal of dead rows", func() bool {
+			run(t, pool, "VACUUM ANALYZE waybill.delivery, waybill.history")
+			flushCounters(t, pool)
+			return count(t, pool, "SELECT pg_stat_get_dead_tuples('waybill.delivery'::regclass)") == 0
+		})
 		before := rowsRead(t, pool)
 		report, err := ops.Status(t.Context(), s, nil)
 		if err != nil {
