@@ -182,7 +182,11 @@ func explainJSON(what string, text []byte, wrong *json.SyntaxError) error {
 	case strings.Contains(wrong.Error(), "unexpected end"):
 		return fmt.Errorf("%s is not JSON: it ends too early: close every quote and bracket", what)
 	}
-	before := text[:max(0, wrong.Offset-firstOffset())]
+	at := max(0, wrong.Offset-firstOffset())
+	for at > 0 && at < int64(len(text)) && !utf8.RuneStart(text[at]) { // Go 1.27 points to the character's last byte
+		at--
+	}
+	before := text[:at]
 	letter, _ := utf8.DecodeRune(text[len(before):])
 	place := fmt.Sprintf("column %d", utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])+1)
 	if lines := bytes.Count(before, []byte("\n")); lines > 0 {
