@@ -97,7 +97,7 @@ func (l *lanePage) replay(measured advice.Question, forAPI bool) error {
 	form, today := l.Form, measured
 	today.Load.RateLimit, today.Wait = 0, form.seconds("wait") // the trace has the receivers' own limits
 	q, growth := today, form.value("growth")
-	q.Load.Workers = l.Plan.Workers
+	q.Load.Workers, q.SlotsGiven = l.Plan.Workers, true                                   // the form always shows them beside the processes
 	if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
 		q.Receivers, q.Processes = receivers, int(form.value("processes"))
 	}
@@ -127,8 +127,9 @@ func (l *lanePage) replayCommand(q, measured advice.Question) string {
 	add(q.Wait > 0, "wait", advice.Span(q.Wait.Seconds()))
 	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
 	add(l.Form.value("growth") != 1, "growth", l.Form.value("growth"))
-	add(q.Load.Workers != measured.Running, "slots", q.Load.Workers)
+	otherProcesses := max(1, q.Processes) != max(1, measured.Processes)
+	add(q.Load.Workers != measured.Running || (otherProcesses && q.Load.Workers > 0), "slots", q.Load.Workers)
 	add(q.Receivers > 1 || q.Receivers != measured.Receivers, "receiver-count", q.Receivers)
-	add(max(1, q.Processes) != max(1, measured.Processes), "processes", q.Processes)
+	add(otherProcesses, "processes", q.Processes)
 	return text
 }

@@ -110,3 +110,11 @@ func TestSizingGivesOneAnswer(t *testing.T) {
 		})
 	}
 }
+
+func TestSizingRegroupsTodaysSlots(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		sizedLane(t, "healthy").has("/sizing/mail?question=today&workers=10&processes=1",
+			"Run 1 worker with 10 slots", "--slots 10 --processes 1</pre>")
+	})
+}
