@@ -97,7 +97,8 @@ func (l *lanePage) replay(measured advice.Question, forAPI bool) error {
 	form, today := l.Form, measured
 	today.Load.RateLimit, today.Wait = 0, form.seconds("wait") // the trace has the receivers' own limits
 	q, growth := today, form.value("growth")
-	q.Load.Workers, q.SlotsGiven = l.Plan.Workers, true                                   // the form always shows them beside the processes
+	// The form always shows the slots beside the processes, so the user has chosen both.
+	q.Load.Workers, q.SlotsGiven = l.Plan.Workers, true
 	if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
 		q.Receivers, q.Processes = receivers, int(form.value("processes"))
 	}
