@@ -21,8 +21,8 @@ import (
 // a request takes no simulated time, and the clock moves between requests.
 //
 // Two things arrive because of another connection's request: a notification, and the answer to a statement that
-// has waited for a lock. After each request that can cause them, the test's other links to that server look for them
-// before the clock can move.
+// has waited for a lock. When a request that can cause them ends, or begins to wait for a lock itself, the test's other
+// links to that server look for them before the clock can move.
 
 // protocol follows the conversation on one connection.
 type protocol interface {
@@ -197,12 +197,25 @@ func (l *link) read() error {
 			}
 			return err
 		}
-		for l.protocol.waitsForLock() {
-			select {
-			case <-l.activity:
-			case <-l.closed:
-				return net.ErrClosed
+		if l.protocol.waitsForLock() {
+			if err := l.awaitLock(); err != nil {
+				return err
 			}
+		}
+	}
+}
+
+// awaitLock lets the clock move until the session no longer waits for a lock.
+func (l *link) awaitLock() error {
+	l.signalOthers() // the request may have freed a lock before it got here
+	for {
+		select {
+		case <-l.activity:
+		case <-l.closed:
+			return net.ErrClosed
+		}
+		if !l.protocol.waitsForLock() {
+			return nil
 		}
 	}
 }

@@ -88,14 +88,16 @@ func (s *simulation) query(into any, sql string, arg any) (err error) {
 	return err
 }
 
-// blockedSQL does not count a deadlock, because the server ends that by itself.
+// blockedSQL does not count a wait that the server can end by itself. That is a deadlock, or a wait for a session that is
+// still running, which can free a lock at any moment (such as the one for extending a table).
 const blockedSQL = `
 WITH RECURSIVE blocker(pid) AS (
     SELECT unnest(pg_blocking_pids($1)) UNION SELECT unnest(pg_blocking_pids(pid)) FROM blocker)
-SELECT COALESCE(bool_and(pid <> $1) AND bool_and(backend_type = 'client backend' AND datname = current_database()), false)
+SELECT COALESCE(bool_and(pid <> $1) AND bool_and(backend_type = 'client backend' AND datname = current_database())
+                AND bool_and(wait_event IS NOT DISTINCT FROM 'ClientRead' OR pg_blocking_pids(pid) <> '{}'), false)
   FROM blocker JOIN pg_stat_activity USING (pid)`
 
-// isBlocked reports whether a session waits for a lock that another session of the test holds.
+// isBlocked reports whether a session waits for a lock that only a further request of the test can free.
 func (s *simulation) isBlocked(pid uint32) (blocked bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -68,6 +70,60 @@ func TestTimePassesWhileAStatementWaitsForALock(t *testing.T) {
 		if waited := time.Since(bubble.Start); waited != time.Minute {
 			t.Errorf("the statement has waited for %s, want a minute", waited)
 		}
+	})
+}
+
+// The first session's request frees the lock and then waits for it, so no request ends after the second has got it.
+func TestALockThatIsFreedDuringARequestTakesNoTime(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		url := Migrated(t)
+		first := login(t, url)
+		defer first.Close(context.Background())
+		execute(t, first, "SELECT pg_advisory_lock(1)")
+		var second sync.WaitGroup
+		defer second.Wait()
+		second.Go(func() { PostgresExec(t, url, "SELECT pg_advisory_lock(1)") })
+		synctest.Wait()
+		execute(t, first, "SELECT pg_advisory_unlock(1); SELECT pg_advisory_lock(1)")
+		if waited := time.Since(bubble.Start); waited != 0 {
+			t.Errorf("the sessions have waited for %s", waited)
+		}
+	})
+}
+
+func TestASessionIsOnlyBlockedWhileTheHolderOfItsLockIsIdle(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		url := Migrated(t)
+		holder, waiter, observer := login(t, url), login(t, url), login(t, url)
+		defer waiter.Close(context.Background())
+		defer observer.Close(context.Background())
+		database, _ := simulations.Load(holder.Config().Database)
+		isBlocked := func() bool { return database.(*simulation).isBlocked(waiter.PgConn().PID()) }
+
+		execute(t, holder, "SELECT pg_advisory_lock(1)")
+		var sessions sync.WaitGroup
+		defer sessions.Wait()
+		sessions.Go(func() { execute(t, waiter, "SELECT pg_advisory_lock(1)") })
+		synctest.Wait()
+		if !isBlocked() {
+			t.Error("the session is not blocked, although the holder is idle")
+		}
+
+		pid := holder.PgConn().PID()
+		sessions.Go(func() {
+			defer holder.Close(context.Background())
+			_, _ = holder.Exec(context.Background(), "SELECT pg_sleep(600)") // until it is ended below
+		})
+		const sleeps = "SELECT wait_event IS NOT DISTINCT FROM 'PgSleep' FROM pg_stat_activity WHERE pid = $1"
+		for !selectValue[bool](t, observer, sleeps, pid) {
+			bubble.Outside(t, func() { time.Sleep(time.Millisecond) })
+		}
+		if isBlocked() {
+			t.Error("the session is blocked, although the holder is running")
+		}
+		selectValue[bool](t, observer, "SELECT pg_terminate_backend($1)", pid)
 	})
 }
 
