@@ -187,7 +187,15 @@ func (p *postgresProtocol) owesAnswer() bool {
 
 func (p *postgresProtocol) affectsOthers() bool { return true }
 
-func (p *postgresProtocol) waitsForLock() bool { return p.pid != 0 && p.database.isBlocked(p.pid) }
+// waitsForLock asks twice, because the query reads who holds the lock before it reads whether that session is running.
+// The holder can free the lock and stop in between.
+func (p *postgresProtocol) waitsForLock() bool {
+	isBlocked := func() bool { return p.database.isBlocked(p.pid) }
+	if p.pid == 0 || !isBlocked() {
+		return false
+	}
+	return isBlocked()
+}
 
 func (p *postgresProtocol) probe() []byte {
 	if !p.listens || len(p.sent) > 0 {

@@ -100,16 +100,12 @@ func TestASessionIsOnlyBlockedWhileTheHolderOfItsLockIsIdle(t *testing.T) {
 		defer waiter.Close(context.Background())
 		defer observer.Close(context.Background())
 		database, _ := simulations.Load(holder.Config().Database)
-		isBlocked := func() bool { return database.(*simulation).isBlocked(waiter.PgConn().PID()) }
 
 		execute(t, holder, "SELECT pg_advisory_lock(1)")
 		var sessions sync.WaitGroup
 		defer sessions.Wait()
 		sessions.Go(func() { execute(t, waiter, "SELECT pg_advisory_lock(1)") })
-		synctest.Wait()
-		if !isBlocked() {
-			t.Error("the session is not blocked, although the holder is idle")
-		}
+		synctest.Wait() // only returns once the link has found the session blocked
 
 		pid := holder.PgConn().PID()
 		sessions.Go(func() {
@@ -120,7 +116,7 @@ func TestASessionIsOnlyBlockedWhileTheHolderOfItsLockIsIdle(t *testing.T) {
 		for !selectValue[bool](t, observer, sleeps, pid) {
 			bubble.Outside(t, func() { time.Sleep(time.Millisecond) })
 		}
-		if isBlocked() {
+		if database.(*simulation).isBlocked(waiter.PgConn().PID()) {
 			t.Error("the session is blocked, although the holder is running")
 		}
 		selectValue[bool](t, observer, "SELECT pg_terminate_backend($1)", pid)
