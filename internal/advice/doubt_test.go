@@ -189,6 +189,32 @@ func TestTodaysSlotsInFewerWorkersAreNotTodaysWorkers(t *testing.T) {
 	}
 }
 
+// Zero slots ask the planner to calculate them.
+func TestAQuestionWithoutSlotsDoesNotDenyTheRunningWorkers(t *testing.T) {
+	t.Parallel()
+	for _, workers := range []int{0, 4} {
+		tr, q := weekOfBursts(4)
+		q.Running, q.Load.Workers = 5*workers, 0
+		p, err := NewReplay(q, tr, 1, q.Workers)
+		if err != nil {
+			t.Fatal(err)
+		}
+		q.Live, q.Load.Run, q.Load.Arrivals = &Lane{}, time.Second, 1
+		forecast, err := New(q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, lines := range [][]string{p.answer(), slices.Concat(forecast.Paragraphs()...)} {
+			if slices.Contains(lines, "No worker is running right now.") != (workers == 0) {
+				t.Errorf("with %d workers, the answer is %q", workers, lines)
+			}
+		}
+		if reason := p.shortfall(); (reason == "no worker is running") != (workers == 0) {
+			t.Errorf("with %d workers, a check fails because %s", workers, reason)
+		}
+	}
+}
+
 func TestMissingWorkNeverScalesDown(t *testing.T) {
 	t.Parallel()
 	trace, q := weekOfBursts(10)

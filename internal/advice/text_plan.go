@@ -48,7 +48,7 @@ func (r *Report) answer() []string {
 	add(r.onlyLacksReserve() && r.Load.Samples == 0,
 		"That meets the goal, but without the 10%% reserve that Waybill recommends in case runs get slower.")
 	add(r.partial, "That leaves out the deliveries that wait for order or limits.")
-	add(q.Live != nil && q.Load.Workers == 0, "No worker is running right now.")
+	add(q.Live != nil && q.Load.Workers == 0 && q.Running == 0, "No worker is running right now.")
 	margin := r.Slots - r.UsualSlots
 	add(r.UsualSlots > 0 && margin > 0 && (q.P99 > 0 || margin > r.Slots/10),
 		"The recommendation includes %s for slow runs. A typical case only needs %s.",

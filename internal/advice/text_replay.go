@@ -102,7 +102,7 @@ func (p *Replay) deliveries() string {
 // outcome says how the given or running slots do.
 func (p *Replay) outcome() string {
 	switch {
-	case p.Today != nil && p.question.Load.Workers == 0:
+	case p.Today != nil && p.question.Load.Workers == 0 && p.question.Running == 0:
 		return "No worker is running right now."
 	case p.unlucky.workers > 0 && p.doubt() == "":
 		return p.unluckyOutcome()
@@ -294,6 +294,9 @@ func (p *Replay) percentile() string { return fmt.Sprintf("p%.10g", 100*p.questi
 
 func (p *Replay) shortfall() string {
 	if p.LongWait <= p.Goal {
+		if p.question.Running > 0 {
+			return "--slots is 0"
+		}
 		return "no worker is running"
 	}
 	seconds, note := p.wait()
