@@ -97,10 +97,12 @@ func (l *lanePage) replay(measured advice.Question, forAPI bool) error {
 	form, today := l.Form, measured
 	today.Load.RateLimit, today.Wait = 0, form.seconds("wait") // the trace has the receivers' own limits
 	q, growth := today, form.value("growth")
-	// The form always shows the slots beside the processes, so the user has chosen both.
-	q.Load.Workers, q.SlotsGiven = l.Plan.Workers, true
+	q.Load.Workers, q.SlotsGiven = l.Plan.Workers, form.input("workers").given
+	if q.ProcessesGiven = form.input("processes").given; q.ProcessesGiven {
+		q.Processes = int(form.value("processes"))
+	}
 	if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
-		q.Receivers, q.Processes = receivers, int(form.value("processes"))
+		q.Receivers = receivers
 	}
 	replay, err := advice.NewReplay(q, l.trace, growth, measured.Workers)
 	if err != nil {
@@ -109,7 +111,7 @@ func (l *lanePage) replay(measured advice.Question, forAPI bool) error {
 	l.Plan.Advice, l.Plan.Command = advice.WithReplay(l.Plan.Advice, replay), l.replayCommand(q, measured)
 	form.reachSlots(max(replay.Needed, replay.Workers*replay.WorkerSlots))
 	// The page only takes the leases and timeouts from the lane's own advice, so it needs no second replay.
-	if forAPI && (growth != 1 || q.Load.Workers != today.Load.Workers || q.Workers != today.Workers) {
+	if forAPI && (growth != 1 || q.Load.Workers != today.Load.Workers || q.Workers != today.Workers || q.ProcessesGiven) {
 		replay, err = advice.NewReplay(today, l.trace, 1, measured.Workers)
 	}
 	if replay != nil && l.Advice != nil {
@@ -128,9 +130,8 @@ func (l *lanePage) replayCommand(q, measured advice.Question) string {
 	add(q.Wait > 0, "wait", advice.Span(q.Wait.Seconds()))
 	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
 	add(l.Form.value("growth") != 1, "growth", l.Form.value("growth"))
-	otherProcesses := max(1, q.Processes) != max(1, measured.Processes)
-	add(q.Load.Workers != measured.Running || (otherProcesses && q.Load.Workers > 0), "slots", q.Load.Workers)
+	add(q.Load.Workers != measured.Running || (q.ProcessesGiven && q.SlotsGiven), "slots", q.Load.Workers)
 	add(q.Receivers > 1 || q.Receivers != measured.Receivers, "receiver-count", q.Receivers)
-	add(otherProcesses, "processes", q.Processes)
+	add(q.ProcessesGiven, "processes", q.Processes)
 	return text
 }

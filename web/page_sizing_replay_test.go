@@ -111,10 +111,18 @@ func TestSizingGivesOneAnswer(t *testing.T) {
 	}
 }
 
-func TestSizingRegroupsTodaysSlots(t *testing.T) {
+func TestSizingTreatsSlotsAndProcessesAsTheirFlags(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		sizedLane(t, "healthy").has("/sizing/mail?question=today&workers=10&processes=1",
-			"Run 1 worker with 10 slots", "--slots 10 --processes 1</pre>")
+		b := sizedLane(t, "healthy")
+		for query, want := range map[string][]string{
+			"workers=10&processes=1": {"Run 1 worker with 10 slots", "--slots 10 --processes 1</pre>"},
+			"workers=40&processes=2": {"Run 1 worker with 20 slots", "--slots 40 --processes 2</pre>", `name="processes" value="2"`},
+			"workers=40&processes=":  {"Run 2 workers with 5 slots", "--slots 40</pre>", `name="processes" value=""`},
+			"processes=1":            {"Run 2 workers with 5 slots", "--wait 5s --processes 1</pre>"},
+		} {
+			b.has("/sizing/mail?question=today&"+query, want...)
+		}
+		b.has("/api/sizing/mail?wait=5&workers=40&processes=2", `"slots_per_worker":20`)
 	})
 }

@@ -70,6 +70,7 @@ type slider struct {
 	Optional          bool    // it can be 0
 	typical           float64 // gives the range if the value is 0
 	folded            bool
+	given             bool // by the URL
 }
 
 // The units that an input can also be written in, as in 30m or 100/min.
@@ -178,7 +179,7 @@ func (r *request) readScenario(measured advice.Question, replays bool) (*scenari
 			in.folded = !replays && first == 1 && in.Value == 1
 		default:
 			in.folded = true
-			s.Unfolded = s.Unfolded || in.Value != first
+			s.Unfolded = s.Unfolded || in.Value != first || (replays && in.Name == "processes" && in.given)
 		}
 	}
 	return s, nil
@@ -191,16 +192,18 @@ func (*scenario) Presets() []preset { return presets }
 func (s *scenario) Inputs(folded bool) (all []sliderView) {
 	for _, in := range s.inputs {
 		if in.folded == folded && (!s.Replays || slices.Contains(replayInputs, in.Name)) {
-			all = append(all, sliderView{in})
+			// A replay adds workers with the slots. If the form sent today's processes, it would make them larger instead.
+			all = append(all, sliderView{in, s.Replays && in.Name == "processes" && !in.given})
 		}
 	}
 	return all
 }
 
-// value returns the value of a slider.
-func (s *scenario) value(name string) float64 {
-	return s.inputs[slices.IndexFunc(s.inputs, func(in slider) bool { return in.Name == name })].Value
+func (s *scenario) input(name string) slider {
+	return s.inputs[slices.IndexFunc(s.inputs, func(in slider) bool { return in.Name == name })]
 }
+
+func (s *scenario) value(name string) float64 { return s.input(name).Value }
 
 func (s *scenario) seconds(name string) time.Duration {
 	return time.Duration(math.Round(s.value(name) * 1e9))
@@ -245,6 +248,7 @@ func (s *slider) read(r *request, preset float64) (first float64, err error) {
 	first = min(most, max(least, preset))
 	s.Value, s.Max = first, 0
 	if text := r.FormValue(s.Name); text != "" {
+		s.given = true
 		if s.Value, err = s.parse(text); err != nil {
 			return 0, refuse("%s=%.60s: %w", s.Name, text, err)
 		}
@@ -277,7 +281,10 @@ func (s *slider) parse(text string) (float64, error) {
 }
 
 // sliderView has the methods for the template. Those of slider itself would be a part of the API.
-type sliderView struct{ slider }
+type sliderView struct {
+	slider
+	empty bool // its field shows no value
+}
 
 // IsTime reports whether the value is a duration.
 func (s sliderView) IsTime() bool { return s.Unit == inSeconds }
@@ -292,6 +299,9 @@ func (s sliderView) Min() float64 {
 
 // Written returns the value as people write it.
 func (s sliderView) Written() string {
+	if s.empty {
+		return ""
+	}
 	if s.IsTime() && s.Value > 0 && s.Value == math.Round(1000*s.Value)/1000 { // Span rounds to milliseconds
 		return advice.Span(s.Value)
 	}
