@@ -74,7 +74,7 @@ func (w Workers) slotsFor(usable int) int {
 // sizeWorkers decides how many slots each worker of a replay has. sizes are those of the running workers. If they differ,
 // the most common one counts, because the others are usually left over from a deploy or run beside a web server.
 func (q *Question) sizeWorkers(running Workers, sizes []int) {
-	q.ProcessesGiven = q.Processes > 0 && (q.ProcessesGiven || q.Processes != running.Processes)
+	q.ProcessesGiven = q.ProcessesGiven && q.Processes > 0 // --processes 0 leaves the number open
 	q.runningWorkers = cmp.Or(len(sizes), running.Processes, 1)
 	common, counts := 0, map[int]int{}
 	for _, size := range sizes {

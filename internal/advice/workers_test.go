@@ -37,6 +37,7 @@ func TestAReplayAnswersInWorkers(t *testing.T) {
 			}
 		}
 		q := Question{Load: sizing.NewLoad(0), Workers: c.asked, Wait: 5 * time.Second}
+		q.ProcessesGiven = c.asked != c.running
 		for _, size := range c.sizes {
 			q.Running += size
 		}
