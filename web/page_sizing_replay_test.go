@@ -119,6 +119,7 @@ func TestSizingTreatsSlotsAndProcessesAsTheirFlags(t *testing.T) {
 			"workers=10&processes=1": {"Run 1 worker with 10 slots", "--slots 10 --processes 1</pre>"},
 			"workers=40&processes=2": {"Run 1 worker with 20 slots", "--slots 40 --processes 2</pre>", `name="processes" value="2"`},
 			"workers=40&processes=":  {"Run 2 workers with 5 slots", "--slots 40</pre>", `name="processes" value=""`},
+			"workers=0&processes=":   {"Run 2 workers with 5 slots", "Enter 0 for the slots to have them calculated."},
 			"processes=1":            {"Run 2 workers with 5 slots", "--wait 5s --processes 1</pre>"},
 		} {
 			b.has("/sizing/mail?question=today&"+query, want...)

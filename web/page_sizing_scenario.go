@@ -70,7 +70,7 @@ type slider struct {
 	Optional          bool    // it can be 0
 	typical           float64 // gives the range if the value is 0
 	folded            bool
-	given             bool // by the URL
+	given             bool // the URL has a value for it
 }
 
 // The units that an input can also be written in, as in 30m or 100/min.
@@ -192,7 +192,7 @@ func (*scenario) Presets() []preset { return presets }
 func (s *scenario) Inputs(folded bool) (all []sliderView) {
 	for _, in := range s.inputs {
 		if in.folded == folded && (!s.Replays || slices.Contains(replayInputs, in.Name)) {
-			// A replay adds workers with the slots. If the form sent today's processes, it would make them larger instead.
+			// In a replay, adding slots should add workers. A prefilled number of processes would make each worker larger.
 			all = append(all, sliderView{in, s.Replays && in.Name == "processes" && !in.given})
 		}
 	}
