@@ -35,7 +35,7 @@ type Delivered struct{ Succeeded, Failed, Retried int }
 // once you Advance by 5 seconds.
 //
 // A waybill.OnMany receiver gets all waiting events of a key, up to its MaxEvents. If the whole call fails, that counts
-// as one retry, and the smaller calls follow after its backoff.
+// as one retry, and the call is repeated once you Advance by its backoff. If it fails again, smaller calls follow.
 //
 // A batch ends as soon as its last member has finished, and its completion event goes ahead of other deliveries. That can
 // happen in production too, so the receivers of that event must not rely on work that isn't part of the batch.

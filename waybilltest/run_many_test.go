@@ -72,3 +72,24 @@ func TestDeliverMany(t *testing.T) {
 		})
 	}
 }
+
+func TestDeliverCountsAFailedCallOnce(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		reg, result := waybill.NewRegistry(), errors.New("the destination is down")
+		waybill.Declare[reading](reg, "reading")
+		waybill.OnMany(reg, "store", func(context.Context, []reading) error { return result })
+		st := waybilltest.SQLite(t, reg)
+		if _, err := st.FireAll(t.Context(), slices.Repeat([]any{reading(1)}, 10)...); err != nil {
+			t.Fatal(err)
+		}
+		if got := waybilltest.Deliver(t, st); got != (waybilltest.Delivered{Retried: 1}) {
+			t.Errorf("the failed call counts as %+v", got)
+		}
+		result = nil
+		waybilltest.Advance(t, st, 3*time.Second)
+		if got := waybilltest.Deliver(t, st); got != (waybilltest.Delivered{Succeeded: 10}) {
+			t.Errorf("after the backoff, the counts are %+v", got)
+		}
+	})
+}

@@ -28,8 +28,8 @@ func (e *Executor) Execute(ctx context.Context, job Job) (recorded <-chan struct
 		outcome = e.run(ctx, r, job.Run)
 	}
 	e.finish(r, outcome)
-	r.doubt = e.weigh(r, r.delivery, outcome)
-	results := e.judge.results(r, r.delivery, outcome, time.Now())
+	verdict := e.weigh(r, r.delivery, outcome)
+	results := e.judge.results(r, r.delivery, outcome, verdict, time.Now())
 	return e.record(r, results), nil
 }
 
@@ -49,7 +49,6 @@ type run struct {
 
 	// The run itself sets these.
 	call          *call           // nil unless further deliveries are part of the run
-	doubt         doubt           // only for an unordered OnMany receiver
 	stopExtending func()          // returns when the lease is no longer extended
 	rollBack      func()          // ends the run's transaction from another goroutine; nil if that isn't possible
 	rolledBack    bool            // rollBack has been called

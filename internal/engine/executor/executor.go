@@ -1,13 +1,14 @@
 // Package executor takes, runs and acknowledges one message at a time in each of its slots. Package worker and the Asynq
 // Outbox pass it their messages, and operators see each executor as a worker.
 //
-// To follow a message through the source, start with execute.go. It has five steps, and the files of each begin with
+// To follow a message through the source, start with execute.go. It has six steps, and the files of each begin with
 // its name:
 //
 //   - take waits for a slot and exchanges the message for its delivery, in isolation if that may crash the process.
 //   - admit asks the list of checks whether the delivery may start.
 //   - run calls the receiver. Like a check that objects, it ends in one of the outcomes in outcome.go.
-//   - judge turns the outcome into a write for each delivery of the run, without any I/O.
+//   - weigh decides whether a failed call with several events is repeated, split or set aside.
+//   - judge turns the outcome and that verdict into a write for each delivery, without any I/O.
 //   - record sends those writes in the background.
 //
 // slots.go shares the slots between receivers, using the rule in slots_share.go. batch.go combines the database writes
@@ -47,7 +48,7 @@ type Executor struct {
 
 	slots       *slots
 	isolation   isolation
-	streaks     streaks
+	evidence    evidence
 	connections *connections      // nil if the store doesn't limit runs in transactions
 	quarantine  *quarantine.Guard // nil without the option
 	cancels     *cancels
@@ -89,7 +90,7 @@ func New(config Config) *Executor {
 	}
 	e.slots = &slots{shares: newShares(e.config, e.registry)}
 	e.extending = make(chan struct{}, 1)
-	e.isolation.waiting, e.streaks.of = map[int64]time.Time{}, map[receiverKey]*streak{}
+	e.isolation.waiting, e.evidence.of = map[int64]time.Time{}, map[receiverKey]*trail{}
 	e.takes = newBatcher(e.takeBatch, e.databaseWorks)
 	e.takesIsolated = newBatcher(e.takeBatchIsolated, e.databaseWorks)
 	e.takes.complete = e.allGathered

@@ -42,12 +42,13 @@ type result struct {
 }
 
 // results returns a result for each delivery of a run. first is r.delivery, or a copy if its receiver is still running.
-func (j judge) results(r *run, first *waybill.Delivery, o outcome, now time.Time) []result {
+func (j judge) results(r *run, first *waybill.Delivery, o outcome, v verdict, now time.Time) []result {
 	results := []result{{outcome: o, delivery: first, expires: r.expires}}
 	if r.call != nil {
-		results = j.divide(r, results[0])
-	} else {
-		j.spareLastAttempt(r, &results[0])
+		results = j.divide(r, results[0], v)
+	} else if v.action == spare {
+		one := &results[0]
+		one.kind, one.delay = undecided, max(one.endedAt().Sub(v.since), r.receiver.Backoff.Wait(1, j.random()))
 	}
 	for i, one := range results {
 		results[i].write = j.write(r.receiver, results, i, now)

@@ -10,23 +10,18 @@ import (
 )
 
 // A delivery only loses an attempt for an error that is known to be its own. If a whole call fails, its deliveries are
-// limited to calls of half the size, until the one at fault is alone and the usual rules apply. Without order, the
-// smaller calls start at once, because any wait would hold up all the events behind them. The splitting only stops when
-// the destination seems to be down, as run_streak.go explains.
+// limited to calls of half the size, until the one at fault is alone and the usual rules apply. If the error may be the
+// destination's instead, the verdict from weigh.go says whether and when that happens.
 
 const (
-	// longestRest limits the wait between two calls of a key while its destination seems to be down.
-	longestRest = 2 * time.Second
-	// asideRests limits how many of those waits the events of a failed call sit out.
-	asideRests = 8
-	// spareBackoffs is how long an outage can last without costing a split call's events their last attempt.
-	spareBackoffs = 8
+	// asideBackoffs limits how many backoffs the events of a failed call sit out during an outage.
+	asideBackoffs = 8
 	// timeoutShare is how much of the timeout a call should use after its size has been limited.
 	timeoutShare = 0.9
 )
 
 // divide gives each delivery of a call its own outcome. whole has the first delivery and the outcome of the run.
-func (j judge) divide(r *run, whole result) []result {
+func (j judge) divide(r *run, whole result, v verdict) []result {
 	receiver, c := r.receiver, r.call
 	results := make([]result, 1+len(c.Followers))
 	for i := range results {
@@ -38,10 +33,10 @@ func (j judge) divide(r *run, whole result) []result {
 			results[i].expires = whole.expires.Add(results[i].delivery.DueAt.Sub(whole.delivery.DueAt))
 		}
 	}
-	switch f, isDown := whole.failure, !r.doubt.outageSince.IsZero(); {
+	switch f, isDown := whole.failure, v.action == stepAside; {
 	case c.failures != nil:
 		j.divideByReport(receiver, c.failures, whole.outcome, results)
-		if len(c.failures) < len(results) && results[0].limit == 0 {
+		if v.action == keepSmall && results[0].limit == 0 {
 			results[0].next = nextLimit(receiver, c, whole.took)
 		}
 	case f == nil, whole.kind == stopped, !c.started.Load(): // nothing is known about the others
@@ -50,16 +45,24 @@ func (j judge) divide(r *run, whole result) []result {
 		results[0].failure, results[0].blameless = f, true
 	case whole.onlyWaits(receiver) && receiver.Flow.Ordered: // the others wait behind the first anyway
 		results[0].outcome = whole.outcome
-	case whole.onlyWaits(receiver) && (isDown || r.doubt.waitsWhole || !f.mayBeOutage()):
+	case whole.onlyWaits(receiver) && (isDown || v.action == asReturned):
 		for i := range results {
-			if results[i].kind = following; isDown && c.Limit > 0 { // the split that has limited them was in vain
-				results[i].limit = receiver.MaxEvents
-			}
+			results[i].kind = following
+		}
+		if isDown && c.Limit > 0 { // the split that has limited them was in vain
+			limitAll(results, receiver.MaxEvents)
 		}
 		results[0].outcome = whole.outcome
 	case isDown:
-		j.stepAside(r, f, results)
+		j.stepAside(receiver.Backoff, f, v, results)
+	case v.action == repeat:
+		limitAll(results, receiver.MaxEvents) // which marks them as being in doubt
+		results[0].failure, results[0].keyWaits = f, v.pause
+	case v.action == tryOne:
+		limitAll(results, receiver.MaxEvents-1)
+		results[0].failure, results[0].keyWaits, results[0].limit = f, v.pause, 1
 	default:
+		results[0].keyWaits = v.pause
 		j.split(receiver, f, results)
 	}
 	return results
@@ -101,43 +104,31 @@ func (j judge) split(receiver *waybill.Receiver, f *failure, results []result) {
 	case receiver.Flow.Ordered: // a bad event holds up its key in any case
 		first.delay = receiver.Backoff.Wait(1, j.random())
 	}
+	limitAll(results, half(results))
+}
+
+func limitAll(results []result, limit int) {
 	for i := range results {
-		results[i].limit = half(results)
+		results[i].limit = limit
 	}
 }
 
 // stepAside is for a call that has failed while its destination seems to be down. Its events stay together, and let later
 // ones go first, because a long run of bad events looks just like an outage. They wait for about half of the outage so
-// far, as their backoffs would have. After a round of such calls the key rests, and then tries one event alone, so that a
-// receiver whose events are all bad still uses up their attempts.
-func (j judge) stepAside(r *run, f *failure, results []result) {
-	backoff, first := r.receiver.Backoff, &results[0]
-	rest := min(backoff.Wait(1, j.random()), longestRest)
-	aside := max(2*rest, min(first.endedAt().Sub(r.doubt.outageSince)/2, asideRests*rest, backoff.Max))
+// far, as their backoffs would have.
+func (j judge) stepAside(backoff waybill.Backoff, f *failure, v verdict, results []result) {
+	first, wait := &results[0], backoff.Step(1)
 	for i := range results {
-		results[i].aside = aside
+		results[i].aside = max(wait, min(first.endedAt().Sub(v.since)/2, asideBackoffs*wait, backoff.Max))
 	}
-	if first.failure = f; r.doubt.endsRound {
-		first.limit, first.aside, first.keyWaits = 1, 0, rest
-	}
-}
-
-// spareLastAttempt keeps a brief outage from failing events for good, just because a split has quickly left them alone.
-func (j judge) spareLastAttempt(r *run, one *result) {
-	if r.doubt.splitAt.IsZero() {
-		return
-	}
-	backoff := r.receiver.Backoff
-	if age := one.endedAt().Sub(r.doubt.splitAt); age < spareBackoffs*backoff.Step(1) {
-		one.kind, one.delay = undecided, max(age, backoff.Wait(1, j.random()))
-	}
+	first.failure, first.keyWaits = f, v.pause
 }
 
 // nextLimit passes the limit of a call on to the next one, as far as that would not fit into the timeout otherwise.
 // Without it, a backlog would time out at the full size again and again. It returns 0 if any size is likely to fit.
 func nextLimit(receiver *waybill.Receiver, c *call, took time.Duration) int {
 	fits := math.Ceil(float64(1+len(c.Followers)) * timeoutShare * receiver.Timeout.Seconds() / took.Seconds())
-	if c.Limit == 0 || !(fits < float64(receiver.MaxEvents)) {
+	if !(fits < float64(receiver.MaxEvents)) {
 		return 0
 	}
 	return max(c.Limit, int(fits))
@@ -155,7 +146,7 @@ func (one result) inDoubt(receiver *waybill.Receiver, events int, now time.Time)
 		ack.Postpone = min(one.untilExpiry(one.keyWaits, now), longestPause)
 	}
 	switch ack.Error = f.Text; {
-	case one.limit == 0:
+	case one.limit == 0, one.limit == receiver.MaxEvents:
 	case f.timedOut:
 		ack.Error += fmt.Sprintf(" (in a call with %d events; if calls keep timing out, lower MaxEvents or raise Timeout)", events)
 	default:

@@ -33,7 +33,7 @@ func cancelledByTheStop() outcome {
 
 // judged returns the results of a run with n deliveries, which are each on the first of two attempts. Their backoff is
 // 10 s, an outage makes them wait for a minute, and there is no jitter.
-func judged(n int, o outcome, except map[int]error, change func(*run)) string {
+func judged(n int, o outcome, except map[int]error, change func(*run), v verdict) string {
 	r := &run{receiver: &waybill.Receiver{Options: waybill.Options{
 		Lane: "default", Flow: &waybill.Flow{}, MaxEvents: 100, Timeout: 30 * time.Second, GiveUpAfter: time.Hour, ExpiresAfter: time.Hour,
 		Backoff: waybill.Backoff{Base: 10 * time.Second, Max: time.Hour},
@@ -62,7 +62,7 @@ func judged(n int, o outcome, except map[int]error, change func(*run)) string {
 		random:     func() float64 { return 0 },
 	}
 	var rows []string
-	for i, one := range j.results(r, r.delivery, o, noon) {
+	for i, one := range j.results(r, r.delivery, o, v, noon) {
 		if one.write != nil && one.write.DeliveryID != all[i].ID {
 			return fmt.Sprintf("delivery %d has the write of %d", all[i].ID, one.write.DeliveryID)
 		}
@@ -135,7 +135,7 @@ func TestJudgeOneDelivery(t *testing.T) {
 		"excused Permanent":    {returned(waybill.Permanent(errBad)).excuse(time.Second), nil, "failed attempt"},
 		"excused for too long": {returned(errBad).excuse(time.Second), deferredTooLong, "pending attempt 10s"},
 	} {
-		if got := judged(1, c.outcome, nil, c.change); got != c.want {
+		if got := judged(1, c.outcome, nil, c.change, verdict{}); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -147,13 +147,6 @@ func TestJudgeACall(t *testing.T) {
 	type except = map[int]error
 	some, timeout := returned(errBad), context.DeadlineExceeded
 	unavailable, parked := returned(waybill.Unavailable(errBad)), "pending unavailable 1m0s"
-	took := func(length time.Duration) outcome { return outcome{kind: succeeded, took: length} }
-	limitedTo := func(size int) func(*run) { return func(r *run) { r.call.Limit = size } }
-	downFor := func(length time.Duration, limit int) func(*run) {
-		return func(r *run) {
-			r.doubt, r.call.Limit = doubt{outageSince: noon.Add(-length), endsRound: limit == 0}, limit
-		}
-	}
 	for name, c := range map[string]struct {
 		outcome outcome
 		except  except
@@ -176,20 +169,7 @@ func TestJudgeACall(t *testing.T) {
 		"Snooze, ordered":     {returned(waybill.Snooze(time.Second)), nil, inOrder, "pending snoozed 1s | - | -"},
 		"Snooze for too long": {returned(waybill.Snooze(time.Second)), nil, deferredTooLong, "pending 1s key:1s" + halved},
 
-		"Unavailable":          {unavailable, nil, nil, "pending doubt" + halved},
 		"Unavailable, ordered": {unavailable, nil, inOrder, parked + " | - | -"},
-		"Unavailable, down":    {unavailable, nil, downFor(0, 0), parked + " | " + parked + " | " + parked},
-		"Unavailable, down, limited": {
-			unavailable, nil, downFor(0, 3), parked + " max:100 | " + parked + " max:100 | " + parked + " max:100",
-		},
-		"down":              {some, nil, downFor(0, 0), "pending doubt key:2s max:1 | - aside:4s | - aside:4s"},
-		"down for a while":  {some, nil, downFor(20*time.Second, 0), "pending doubt key:2s max:1 | - aside:10s | - aside:10s"},
-		"down for long":     {some, nil, downFor(time.Hour, 0), "pending doubt key:2s max:1 | - aside:16s | - aside:16s"},
-		"down, in a round":  {some, nil, downFor(0, 3), "pending doubt aside:4s | - aside:4s | - aside:4s"},
-		"slow":              {took(27 * time.Second), except{}, nil, ok + " | " + ok + " | " + ok},
-		"limited and slow":  {took(9 * time.Second), except{}, limitedTo(3), ok + " next:9 | " + ok + " | " + ok},
-		"limited, not full": {took(29 * time.Second), except{}, limitedTo(20), ok + " next:20 | " + ok + " | " + ok},
-		"limited and quick": {took(time.Second / 2), except{}, limitedTo(3), ok + " | " + ok + " | " + ok},
 
 		"Except":                    {some, except{1: errBad}, nil, ok + " | pending attempt 10s | " + ok},
 		"Except the first":          {some, except{0: errBad}, nil, "pending attempt 10s | " + ok + " | " + ok},
@@ -212,8 +192,46 @@ func TestJudgeACall(t *testing.T) {
 			"pending attempt 3s | pending attempt 4s | " + ok,
 		},
 	} {
-		if got := judged(3, c.outcome, c.except, c.change); got != c.want {
+		if got := judged(3, c.outcome, c.except, c.change, verdict{}); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestJudgeFollowsTheVerdict(t *testing.T) {
+	t.Parallel()
+	const ok, parked = "succeeded attempt", "pending unavailable 1m0s"
+	some, unavailable := returned(errBad), returned(waybill.Unavailable(errBad))
+	took := func(length time.Duration) outcome { return outcome{kind: succeeded, took: length} }
+	downFor := func(length time.Duration) verdict { return verdict{action: stepAside, since: noon.Add(-length)} }
+	small := verdict{action: keepSmall}
+	for name, c := range map[string]struct {
+		outcome       outcome
+		verdict       verdict
+		limit         int
+		first, others string
+	}{
+		"repeat":                  {some, verdict{action: repeat, pause: time.Second}, 0, "pending doubt key:1s max:100", "- max:100"},
+		"tryOne":                  {some, verdict{action: tryOne}, 0, "pending doubt max:1", "- max:99"},
+		"halve":                   {unavailable, verdict{action: halve}, 0, "pending doubt max:2", "- max:2"},
+		"halve later":             {some, verdict{action: halve, pause: time.Second}, 0, "pending doubt key:1s max:2", "- max:2"},
+		"down":                    {some, downFor(0), 0, "pending doubt aside:10s", "- aside:10s"},
+		"down for a while":        {some, downFor(time.Minute), 0, "pending doubt aside:30s", "- aside:30s"},
+		"down for long":           {some, downFor(time.Hour), 0, "pending doubt aside:1m20s", "- aside:1m20s"},
+		"Unavailable":             {unavailable, downFor(0), 0, parked, parked},
+		"Unavailable, limited":    {unavailable, downFor(0), 3, parked + " max:100", parked + " max:100"},
+		"slow, without a timeout": {took(27 * time.Second), verdict{}, 3, ok, ok},
+		"slow":                    {took(9 * time.Second), small, 3, ok + " next:9", ok},
+		"slow, not full":          {took(29 * time.Second), small, 20, ok + " next:20", ok},
+		"quick again":             {took(time.Second / 2), small, 3, ok, ok},
+	} {
+		var except map[int]error
+		if c.outcome.kind == succeeded {
+			except = map[int]error{}
+		}
+		got := judged(3, c.outcome, except, func(r *run) { r.call.Limit = c.limit }, c.verdict)
+		if want := c.first + " | " + c.others + " | " + c.others; got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -21,6 +20,7 @@ func (e *Executor) recordCall(r *run, results []result) bool {
 			"error", results[i+1].failure.Text)
 	}
 	ending := endingOf(results)
+	ending.Rejoins = r.call.Stage == calls.FirstFailed && !r.call.hasSuccess() && !r.receiver.Flow.Ordered
 	var recorded calls.Outcomes
 	var err error
 	refusals := 0
@@ -54,7 +54,7 @@ func (e *Executor) recordCall(r *run, results []result) bool {
 
 // endingOf leaves out a release and a failure with an event, because those aren't simple acks.
 func endingOf(results []result) calls.Ending {
-	ending := calls.Ending{Outcomes: calls.Outcomes{}, NextLimit: results[0].next}
+	ending := calls.Ending{Outcomes: calls.Outcomes{}, Limited: map[int][]int64{}, NextLimit: results[0].next}
 	for _, one := range results {
 		if one.aside > 0 {
 			ending.Aside, ending.AsideUntil = append(ending.Aside, one.delivery.ID), results[0].endedAt().Add(one.aside)
@@ -63,8 +63,7 @@ func endingOf(results []result) calls.Ending {
 			ending.Outcomes[one.delivery.ID] = w.Ack
 		}
 		if one.limit > 0 {
-			ending.Limited = append(ending.Limited, one.delivery.ID)
-			ending.Limit = min(cmp.Or(ending.Limit, one.limit), one.limit)
+			ending.Limited[one.limit] = append(ending.Limited[one.limit], one.delivery.ID)
 		}
 	}
 	return ending
@@ -72,9 +71,9 @@ func endingOf(results []result) calls.Ending {
 
 // halved returns an ending that records no outcome, and only makes the next calls smaller.
 func halved(results []result) calls.Ending {
-	ending := calls.Ending{Limit: half(results)}
+	var all []int64
 	for _, one := range results {
-		ending.Limited = append(ending.Limited, one.delivery.ID)
+		all = append(all, one.delivery.ID)
 	}
-	return ending
+	return calls.Ending{Limited: map[int][]int64{half(results): all}}
 }

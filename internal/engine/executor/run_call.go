@@ -75,7 +75,8 @@ func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (
 		r.call.started.Store(true)
 		said := r.call.ask(ctx, receiver, first, r.receiver.Flow.Ordered)
 		latest.Store(said)
-		if objection.Store(nil); said.hasSuccess {
+		objection.Store(nil)
+		if said.hasSuccess {
 			return nil
 		}
 		return said.err

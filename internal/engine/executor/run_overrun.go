@@ -146,8 +146,7 @@ func (e *Executor) hangingRuns(d waybill.Delivery) (runs int) {
 // abandon records an outcome for a run whose receiver has not returned.
 func (e *Executor) abandon(r *run, d waybill.Delivery, o outcome) {
 	r.stopExtending()
-	r.doubt = e.weigh(r, &d, o)
-	r.abandoned = e.record(r, e.judge.results(r, &d, o, time.Now()))
+	r.abandoned = e.record(r, e.judge.results(r, &d, o, e.weigh(r, &d, o), time.Now()))
 }
 
 // recordLate records the success of an abandoned run. The run has failed unless its row accepts that.

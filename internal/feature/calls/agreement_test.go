@@ -122,13 +122,13 @@ func TestMiddlewareAgreesWithTheRecord(t *testing.T) {
 		"Except the first, ordered": {
 			options: waybill.Options{Flow: ordered()}, run: writesUpTo("a", false), calls: "abcd", states: "f1 p0 p0 p0",
 		},
-		"the commit fails": {run: writesUpTo("", false), commit: refused, calls: "abcd ab cd", states: allSucceed, stored: "abcd"},
+		"the commit fails": {run: writesUpTo("", false), commit: refused, calls: "abcd abcd", states: allSucceed, stored: "abcd"},
 		"the commit fails after Except": {
-			run: writesUpTo("c", false), commit: refused, calls: "abcd ab cd", states: "s1 s1 f1 s1", stored: "abd",
+			run: writesUpTo("c", false), commit: refused, calls: "abcd abcd", states: "s1 s1 f1 s1", stored: "abd",
 		},
 		"the commit panics after Except": {
 			run: writesUpTo("c", false), commit: firstCommit(func() error { panic("bug") }),
-			calls: "abcd ab cd", states: "s1 s1 f1 s1", stored: "abd",
+			calls: "abcd abcd", states: "s1 s1 f1 s1", stored: "abd",
 		},
 		"the commit hangs after Except": {
 			options: waybill.Options{Lease: 10 * time.Second}, run: writesUpTo("c", false),

@@ -7,7 +7,8 @@
 // the claim in their mark holds the leader. So a kill leaves nothing to clean up.
 //
 // A row's call_limit is the size of the largest call that it may be part of. It is set when a whole call has failed or was
-// lost, and marks the row as being in doubt, even if it is the receiver's MaxEvents.
+// lost, and marks the row as being in doubt, even if it is the receiver's MaxEvents. While the first event of a failed
+// call runs alone, the others are limited to one less than that. Together with the old marks, that gives a call's Stage.
 //
 // After the call, one transaction claims the followers and acknowledges them together with the leader (end.go). Their
 // history has neither enqueued_at nor taken_at, because they used no message and no slot. Whatever measures runs
@@ -38,12 +39,28 @@ var feature = sqldb.Feature[statements]{Name: "calls"}
 
 // Call is a running delivery with its followers.
 type Call struct {
-	Leader    waybill.Message
-	Followers []*waybill.Delivery // in order, with the claim that End will give them
-	Limit     int                 // the most events that it was allowed to have, or 0 if that is the receiver's MaxEvents
-	HasAll    bool                // no other delivery of its key was waiting
-	maxEvents int
+	Leader     waybill.Message
+	Followers  []*waybill.Delivery // in order, with the claim that End will give them
+	Limit      int                 // the most events that it was allowed to have, or 0 if that is the receiver's MaxEvents
+	HasAll     bool                // no other delivery of its key was waiting
+	Stage      Stage
+	lastLeader int64 // of the call that Stage refers to
+	maxEvents  int
 }
+
+// IsNew reports whether the leader has never been in a failed call. Its limit then comes from an earlier call's NextLimit.
+func (c Call) IsNew() bool { return c.lastLeader < 0 }
+
+// Stage is what has been tried since a call's leader was last in a failed call.
+type Stage int
+
+const (
+	Untested       Stage = iota // nothing, or it hasn't been in one
+	Repeated                    // this call repeats that one
+	FirstFailed                 // that call's first event has run without the others, and is still unfinished
+	FirstSucceeded              // it has finished, and these are all the others
+	Halved                      // this is a part of that call
+)
 
 // writer changes rows in a transaction.
 type writer struct {

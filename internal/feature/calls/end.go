@@ -24,8 +24,7 @@ type Outcomes map[int64]store.Ack
 // has interrupted it.
 type Ending struct {
 	Outcomes Outcomes
-	Limited  []int64 // deliveries whose later calls have at most Limit events
-	Limit    int
+	Limited  map[int][]int64 // deliveries, by the most events that their later calls may have
 
 	// These deliveries leave the key's line until AsideUntil, so that those behind them can run first. They come back
 	// together, and without a limit.
@@ -33,6 +32,10 @@ type Ending struct {
 	AsideUntil time.Time
 
 	NextLimit int // for the key's next call, if deliveries are waiting for one; 0 doesn't limit it
+
+	// Rejoins lets the event that FirstFailed refers to share calls again. The others have failed without it, so it is no more
+	// suspect than they are, and a busy destination's few accepted requests shouldn't go to single events.
+	Rejoins bool
 }
 
 // End records an ending in one transaction. It returns the outcomes as the history has them. If only the commit
@@ -43,8 +46,10 @@ func (c Call) End(ctx context.Context, st store.Store, ending Ending) (recorded 
 		if err != nil {
 			return err
 		}
-		if err := w.limit(c.Leader.DeliveryID, ending.Limited, ending.Limit); err != nil {
-			return err
+		for size, rows := range ending.Limited {
+			if err := w.limit(c.Leader.DeliveryID, rows, size); err != nil {
+				return err
+			}
 		}
 		if ack, ok := ending.Outcomes[c.Leader.DeliveryID]; ok {
 			acks = slices.Insert(acks, 0, ack)
@@ -73,8 +78,13 @@ func (c Call) End(ctx context.Context, st store.Store, ending Ending) (recorded 
 	return recorded, err
 }
 
-// arrangeLine applies Aside and NextLimit.
+// arrangeLine applies Rejoins, Aside and NextLimit.
 func (c Call) arrangeLine(w writer, ending Ending) error {
+	if ending.Rejoins {
+		if _, err := w.change(w.sql.rejoin, []int64{c.lastLeader}, named.Args{"size": c.maxEvents}); err != nil {
+			return err
+		}
+	}
 	_, err := w.change(w.sql.stepAside, ending.Aside,
 		named.Args{"leader": c.Leader.DeliveryID, "until": ending.AsideUntil, "size": c.maxEvents})
 	if err != nil || ending.NextLimit == 0 {

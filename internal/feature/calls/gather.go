@@ -63,22 +63,24 @@ type gathering struct {
 // candidate is a held row of the leader's key.
 type candidate struct {
 	*waybill.Delivery
-	bytes      int
-	notBefore  time.Time // the event's explicit due time
-	limit      int       // of its own call_limit and the leader's
-	lastLeader int64
-	excluded   bool // see the statement
+	bytes       int
+	notBefore   time.Time // the event's explicit due time
+	limit       int       // of its own call_limit and the leader's
+	leaderLimit int
+	precedent   int64 // see the statement
+	lastLeader  int64
+	excluded    bool // see the statement
 }
 
 func scanCandidate(r scan.Row, c *candidate) error {
-	var own, leaders int
-	err := scan.TakenWith(r, &c.Delivery, &c.bytes, scan.Time(&c.notBefore), &own, &leaders, &c.lastLeader, &c.excluded)
-	c.limit = min(own, leaders)
+	err := scan.TakenWith(r, &c.Delivery, &c.bytes, scan.Time(&c.notBefore), &c.limit, &c.leaderLimit,
+		&c.lastLeader, &c.precedent, &c.excluded)
+	c.limit = min(c.limit, c.leaderLimit)
 	return err
 }
 
 // choose returns the rows behind the leader, up to the first one that can't join. That one will lead a later call.
-// It sets the call's Limit and HasAll.
+// It sets the fields that describe the call.
 func (g gathering) choose(ctx context.Context, call *Call) (chosen []candidate, err error) {
 	limit, after, bytes := g.receiver.MaxEvents, g.leader.ID, len(g.leader.Event.Payload)
 	for name, value := range g.leader.Event.Headers {
@@ -90,12 +92,13 @@ func (g gathering) choose(ctx context.Context, call *Call) (chosen []candidate, 
 		found, err := sqldb.Find(ctx, g.db.Planned(), "read the waiting deliveries", scanCandidate,
 			feature.SQL(g.db).candidates, named.Args{
 				"receiver": g.leader.Receiver, "target": g.leader.Target, "key": stored.KeyOf(g.leader.Target).Time(),
-				"leader": g.leader.ID, "ordered": g.receiver.Flow.Ordered, "size": limit, "after": after, "page": page,
+				"leader": g.leader.ID, "ordered": g.receiver.Flow.Ordered, "size": g.receiver.MaxEvents, "after": after, "page": page,
 			})
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range found {
+			call.Stage, call.lastLeader = g.stage(c), c.precedent
 			size, bytes, after = size+1, bytes+c.bytes, c.ID
 			if size > min(limit, c.limit) || bytes > maxBytes || !g.mayJoin(c) {
 				return chosen, nil
@@ -109,6 +112,21 @@ func (g gathering) choose(ctx context.Context, call *Call) (chosen []candidate, 
 		}
 	}
 	return chosen, nil
+}
+
+func (g gathering) stage(c candidate) Stage {
+	isWhole, hasLed := c.leaderLimit >= g.receiver.MaxEvents, c.precedent == g.leader.ID
+	switch {
+	case isWhole && hasLed:
+		return Repeated
+	case isWhole || c.precedent < 0:
+		return Untested
+	case c.precedent > 0 && !hasLed:
+		return FirstFailed
+	case c.leaderLimit == g.receiver.MaxEvents-1:
+		return FirstSucceeded
+	}
+	return Halved
 }
 
 func (g gathering) mayJoin(c candidate) bool {

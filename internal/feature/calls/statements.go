@@ -17,9 +17,9 @@ type statements struct {
 	candidates, next, keyless, leaders, lastSplit string
 
 	// These change some of @rows, and return their ids.
-	mark, claim, tried, setKey  sqldb.Operation
-	limit, limitNext, stepAside sqldb.Operation
-	succeed                     sqldb.Operation `sql:"optional"` // claim and ack in one
+	mark, claim, tried, setKey          sqldb.Operation
+	limit, limitNext, stepAside, rejoin sqldb.Operation
+	succeed                             sqldb.Operation `sql:"optional"` // claim and ack in one
 }
 
 // dialect has the parts that differ between the databases.
@@ -59,12 +59,15 @@ func (d dialect) statements() *statements {
 	// Events in doubt keep to themselves, or a new event would share their next failure.
 	isNewToDoubt := `(call_limit IS NULL AND EXISTS (
        SELECT 1 FROM ` + d.delivery + ` WHERE id = @leader AND call_limit IS NOT NULL AND leader_id IS NOT NULL))`
+	// This is the leader of the last failed call that @leader was in: -1 if there was none, and 0 if it has finished.
+	precedent := `COALESCE((SELECT COALESCE((SELECT id FROM ` + d.delivery + ` WHERE id = l.leader_id), 0)
+         FROM ` + d.delivery + ` AS l WHERE l.id = @leader AND l.call_limit IS NOT NULL AND l.leader_id IS NOT NULL), -1)`
 	return &statements{
 		candidates: `
 SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enqueued_at, deferred_at,
        claimed_by, claimed_at, starts - attempts, COALESCE(` + ofEvent(d.eventBytes) + `, 0), ` + ofEvent(`not_before`) + `,
        COALESCE(call_limit, @size), COALESCE((SELECT call_limit FROM ` + d.delivery + ` WHERE id = @leader), @size),
-       COALESCE(leader_id, 0),
+       COALESCE(leader_id, 0), ` + precedent + `,
        cancelled_at IS NOT NULL OR ` + IsFollower(d.delivery, `d`) + `
        OR CASE WHEN @ordered THEN COALESCE(id > ` + firstUnheld + `, false) ELSE ` + isNewToDoubt + ` END
   FROM (SELECT * FROM ` + pending + d.heldAfter + ` LIMIT @page) AS d
@@ -94,6 +97,8 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 		limit: d.update(`call_limit = @size`, `leader_id = @leader`, sqldb.AwaitLocked),
 
 		limitNext: d.update(`call_limit = @size`, `status <> 'claimed' AND COALESCE(call_limit > @size, true)`, sqldb.SkipLocked),
+
+		rejoin: d.update(`call_limit = @size`, `status <> 'claimed' AND call_limit = 1 AND starts = attempts`, sqldb.SkipLocked),
 
 		// Claims don't search the past for rows that have become due.
 		stepAside: d.update(`available_at = CASE WHEN @until > `+d.now+` THEN @until ELSE `+d.now+` END, call_limit = @size`,

@@ -105,13 +105,13 @@ func TestOptionsAndResults(t *testing.T) {
 			calls: "ab d", states: "s1 s1 p0 s1",
 		},
 
-		"error":          {run: ifHas("c", errBad), everyStore: true, calls: "abcd ab cd c d c", states: "s1 s1 f1 s1"},
+		"error":          {run: ifHas("c", errBad), everyStore: true, calls: "abcd abcd a bcd bc b c d c", states: "s1 s1 f1 s1"},
 		"error, ordered": {options: inOrder, run: ifHas("c", errBad), everyStore: true, calls: "abcd ab cd c", states: "s1 s1 f1 p0"},
 		"error, SkipFailed": {
 			options: options{Flow: &waybill.Flow{Key: byKey, Ordered: true, SkipFailed: true}, MaxAttempts: 2},
 			run:     ifHas("a", errBad), calls: "abcd ab a a b cd", states: "f2 s1 s1 s1",
 		},
-		"Backoff": {options: options{Backoff: waybill.Backoff{Base: time.Hour}}, run: atFirst(errBad), calls: "abcd ab cd", states: allSucceed},
+		"Backoff": {options: options{Backoff: waybill.Backoff{Base: time.Hour}}, run: atFirst(errBad), calls: "abcd abcd", states: allSucceed},
 		"Backoff, ordered": {
 			options: options{Backoff: waybill.Backoff{Base: time.Hour}, Flow: ordered()}, run: atFirst(errBad), calls: "abcd", states: "p0 p0 p0 p0",
 		},
@@ -120,7 +120,7 @@ func TestOptionsAndResults(t *testing.T) {
 		"Cancel":     {run: ifHas("b", waybill.Cancel(nil)), calls: "abcd ab a b cd", states: "s1 c1 s1 s1"},
 		"panic": {
 			run:   func(_ context.Context, names string, _ int) error { return make([]error, 3)[len(names)] },
-			calls: "abcd ab cd", states: allSucceed,
+			calls: "abcd abcd a bcd bc d", states: allSucceed,
 		},
 		"Timeout that is ignored": {
 			options: options{Lease: 10 * time.Second}, wait: 80 * time.Second, calls: "abcd ab cd", states: allSucceed,
@@ -133,7 +133,7 @@ func TestOptionsAndResults(t *testing.T) {
 		},
 		"Snooze":               {run: atFirst(waybill.Snooze(time.Second)), calls: "abcd abcd", states: allSucceed},
 		"Defer":                {run: atFirst(waybill.Defer(time.Second)), calls: "abcd abcd", states: allSucceed},
-		"Unavailable":          {run: ifHas("c", waybill.Unavailable(errBad)), wait: time.Second, calls: "abcd ab cd c d", states: "s1 s1 p0 s1"},
+		"Unavailable":          {run: ifHas("c", waybill.Unavailable(errBad)), wait: time.Second, calls: "abcd abcd a bcd bc b c d", states: "s1 s1 p0 s1"},
 		"Unavailable, ordered": {options: inOrder, run: atFirst(waybill.Unavailable(errBad)), wait: 5 * time.Second, calls: "abcd abcd", states: allSucceed},
 		"GiveUpAfter": {
 			options: options{GiveUpAfter: time.Millisecond, Flow: ordered()}, run: ifHas("c", waybill.Snooze(100*time.Millisecond)),
@@ -145,9 +145,9 @@ func TestOptionsAndResults(t *testing.T) {
 		"Except, ordered":           {options: inOrder, run: except("c", errBad), calls: "abcd cd", states: "s1 s1 f1 p0"},
 		"Except, OnFailure":         {options: options{OnFailure: "failed"}, run: except("c", errBad), calls: "abcd c !", states: "s1 s1 f1 s1"},
 		"Except first, OnFailure":   {options: options{OnFailure: "failed"}, run: except("a", errBad), calls: "abcd !", states: "f1 s1 s1 s1"},
-		"Except with a wrong index": {run: atFirst(waybill.Except(map[int]error{4: errBad})), calls: "abcd ab cd", states: allSucceed},
+		"Except with a wrong index": {run: atFirst(waybill.Except(map[int]error{4: errBad})), calls: "abcd abcd", states: allSucceed},
 		"Except and another error": {
-			run: atFirst(errors.Join(waybill.Except(map[int]error{1: errBad}), errBad)), calls: "abcd ab cd", states: allSucceed,
+			run: atFirst(errors.Join(waybill.Except(map[int]error{1: errBad}), errBad)), calls: "abcd abcd", states: allSucceed,
 		},
 		"Except after one event has used up the time": {
 			options: options{Timeout: 300 * time.Millisecond}, run: hangsAt('b'), calls: "abcd bc b c d b", states: "s1 f1 s1 s1",

@@ -262,7 +262,7 @@ func TestAFailedCallIsShownAsAnError(t *testing.T) {
 		b.fire("abcd")
 		b.start(bridge.Options{})
 		time.Sleep(3 * time.Second)
-		b.expect("abcd ab cd", allSucceed)
+		b.expect("abcd abcd", allSucceed)
 		report := must(ops.Errors(t.Context(), b.store, time.Now().Add(-time.Hour)))
 		if text := fmt.Sprintf("%+v", report); !strings.Contains(text, "bad event") {
 			t.Errorf("the errors are %s", text)

@@ -1,0 +1,126 @@
+package executor
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/calls"
+)
+
+// The error of a whole call doesn't say whether one event is bad, or the destination is busy or down. Halving the call
+// finds a bad event quickly, but a busy destination would get more requests, and the few that it accepts would carry
+// fewer events. So an unordered call is tested first. It is repeated after a pause, which is all that a busy destination
+// needs. If it fails again, its first event runs alone, and only if that succeeds are the others halved. The rows show
+// how far a test has got, so any worker can continue it.
+
+// verdict is what follows from a run of an OnMany receiver, beyond its outcome.
+type verdict struct {
+	action action
+	pause  time.Duration // how long the key waits before its next call
+	since  time.Time     // when the outage began, or for spare, the delivery's last call; by the database's clock
+}
+
+type action int
+
+const (
+	asReturned action = iota // the outcome says it all
+	repeat                   // the call runs again as it is
+	tryOne                   // its first event runs alone, to show whether the destination works
+	halve                    // the destination works, so an event is bad or the call is too large
+	stepAside                // the destination seems to be down, so the events wait together, and let later ones go first
+	spare                    // a delivery has failed alone, but keeps its last attempt
+	keepSmall                // the call has succeeded after larger ones timed out
+)
+
+const (
+	// A key pauses for longer once its destination seems to be busy, but never for longer than its backoff.
+	shortPause, longPause = time.Second, 2 * time.Second
+	// An event that a split has left alone keeps its last attempt for one backoff, or for spareBackoffs while nothing
+	// succeeds. By default, outageBackoffs outlast a rate limit that is reset each minute.
+	spareBackoffs, outageBackoffs = 8, 32
+	// busyPatience replaces those while the destination is known to refuse good events.
+	busyPatience = time.Hour
+)
+
+// weigh takes note of a run, and returns its verdict. d is r.delivery, or a copy.
+func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) verdict {
+	if r.receiver.MaxEvents <= 1 || d.Target == "" {
+		return verdict{}
+	}
+	c, seen := r.call, e.evidence.note(r, d, o)
+	switch {
+	case c.hasSuccess() && c.Limit > 0 && (seen.hasTimedOut || c.IsNew()):
+		return verdict{action: keepSmall}
+	case r.receiver.Flow.Ordered || o.kind != failed || !o.failure.mayBeOutage():
+		return verdict{}
+	case c == nil:
+		return e.weighSingle(r.receiver, d, o, seen)
+	case seen.downSince.IsZero():
+		return weighCall(c.Stage, o.failure, seen, r.receiver.Backoff.Step(1))
+	case !seen.endsRound || o.failure.Deferred: // package outage decides when deferred ones return
+		return verdict{action: stepAside, since: seen.downSince}
+	case c.Stage == calls.FirstFailed:
+		return verdict{action: stepAside, since: seen.downSince, pause: r.receiver.Backoff.Wait(1, e.judge.random())}
+	default: // it isn't an outage if every call just has a bad event
+		return verdict{action: tryOne, pause: r.receiver.Backoff.Wait(1, e.judge.random())}
+	}
+}
+
+// weighCall is for a failed call whose destination isn't known to be down.
+func weighCall(stage calls.Stage, f *failure, seen findings, backoff time.Duration) verdict {
+	var pause time.Duration
+	switch {
+	case seen.hasBadEvents:
+	case seen.isBusy, stage == calls.FirstFailed:
+		pause = min(longPause, backoff)
+	case stage == calls.Untested:
+		pause = min(shortPause, backoff)
+	}
+	switch {
+	case stage == calls.FirstFailed:
+		return verdict{action: repeat, pause: pause}
+	case f.timedOut: // it has waited already, and each step of a test would take another timeout
+		return verdict{action: halve}
+	case stage == calls.Untested && !seen.hasBadEvents:
+		return verdict{action: repeat, pause: pause}
+	case stage == calls.Repeated:
+		return verdict{action: tryOne}
+	}
+	return verdict{action: halve, pause: pause}
+}
+
+// weighSingle keeps a destination's trouble from failing an event for good, just because a split has left it alone.
+func (e *Executor) weighSingle(receiver *waybill.Receiver, d *waybill.Delivery, o outcome, seen findings) verdict {
+	if d.Attempt < d.MaxAttempts || o.failure.Deferred {
+		return verdict{}
+	}
+	ctx, cancel := context.WithTimeout(e.runs, d.Lease/20)
+	defer cancel()
+	split, err := calls.LastSplit(ctx, e.store, d.ID)
+	if err != nil || split.At.IsZero() {
+		return verdict{}
+	}
+	backoff := receiver.Backoff.Step(1)
+	var until time.Time
+	switch {
+	case seen.hasRefused:
+		until = split.At.Add(busyPatience)
+	case !seen.downSince.IsZero():
+		until = seen.downSince.Add(outageBackoffs * backoff)
+	case split.At.After(seen.succeededAt):
+		until = split.At.Add(spareBackoffs * backoff)
+	case !seen.failedAt.Before(split.At): // the success may have used up the destination's rate
+		until = split.At.Add(backoff)
+	}
+	if d.ClaimedAt.Before(until) {
+		return verdict{action: spare, since: split.At}
+	}
+	return verdict{}
+}
+
+func (c *call) hasSuccess() bool {
+	return c != nil && c.failures != nil && len(c.failures) <= len(c.Followers)
+}
+
+func (c *call) isRepeated() bool { return c != nil && c.Stage == calls.Repeated }
