@@ -293,7 +293,7 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 			prepare: func(all []change) []change {
 				return slices.DeleteFunc(all, func(c change) bool { return c.Name == "a" })
 			},
-			calls: "abcde ab a b", states: "s1 f1 s1 s1 s1", stored: "cde", warnings: 2,
+			calls: "abcde ab a b b", states: "s1 f1 s1 s1 s1", stored: "cde", warnings: 2,
 		},
 		"sorted, ordered": { // it stops at b, so a hasn't been stored although its index is lower than both candidates
 			flow: ordered(), prepare: reverse, calls: "abcde abc ab a b", states: "s1 f1 p0 p0 p0", stored: "accde", warnings: 3,
