@@ -79,7 +79,7 @@ const (
 	// A claim has the slots read again after slotsKnownFor, or sooner while there is no worker.
 	slotsKnownFor = 5 * time.Second
 	noSlotsFor    = 250 * time.Millisecond
-	// slotsWait is how long a claim waits for a first answer. A locked table must not stop deliveries.
+	// slotsWait is how long a claim waits for the answer if it doesn't have a recent one. A locked table must not stop deliveries.
 	slotsWait = 100 * time.Millisecond
 )
 
@@ -108,7 +108,7 @@ func (r *Relay) slots() int {
 	}
 	age := time.Since(s.readAt)
 	switch {
-	case s.count.Load() == 0 && age >= noSlotsFor:
+	case s.count.Load() == 0 && age >= noSlotsFor, age >= slotsKnownFor+time.Second: // an idle lane may have grown
 		select {
 		case <-s.ask():
 		case <-time.After(slotsWait):
