@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/test/gated"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -31,20 +32,7 @@ func (q serverQueue) Enqueue(_ context.Context, _ string, messages []waybill.Mes
 }
 
 func (q serverQueue) Consume(ctx context.Context, _ string, slots int, handle backend.Handler) error {
-	var running sync.WaitGroup
-	for range slots {
-		running.Go(func() {
-			for ctx.Err() == nil {
-				select {
-				case message := <-q:
-					_ = handle(ctx, message)
-				case <-ctx.Done():
-				}
-			}
-		})
-	}
-	running.Wait()
-	return nil
+	return gated.Consume(ctx, q, slots, handle)
 }
 
 // call is the event of the receiver "keyed", and plainCall that of "plain".

@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/gated"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -335,20 +336,7 @@ func (q *sharedQueue) Enqueue(_ context.Context, name string, messages []waybill
 }
 
 func (q *sharedQueue) Consume(ctx context.Context, name string, slots int, handle backend.Handler) error {
-	var consumers sync.WaitGroup
-	for range slots {
-		consumers.Go(func() {
-			for ctx.Err() == nil {
-				select {
-				case m := <-q.named(name):
-					_ = handle(ctx, m) // a queue may drop the message after an error
-				case <-ctx.Done():
-				}
-			}
-		})
-	}
-	consumers.Wait()
-	return nil
+	return gated.Consume(ctx, q.named(name), slots, handle)
 }
 
 func (q *sharedQueue) Depth(_ context.Context, name string) (backend.Depth, error) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/gate"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
@@ -29,16 +30,17 @@ const (
 	stableAfter      = 15 * time.Second
 )
 
-// Consume subscribes once per slot, so that no message waits here while another worker has
+// Consume subscribes once per usable slot, so that no message waits here while another worker has
 // a free slot. It acknowledges a message when its handler has returned. After an error it
 // waits 0.5 s to 15 s and returns the message to the queue. Messages of other programs stay in it.
 func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
 	if slots < 1 {
 		return fmt.Errorf("%d slots: use at least 1", slots)
 	}
+	ctx, worker := gate.Use(ctx, slots)
 	c := &consumer{
 		backend: b, queue: queue, slots: slots, handle: handle,
-		log: b.log.With("queue", queue), busy: make(chan struct{}, slots),
+		log: b.log.With("queue", queue), places: places{gate: worker, changed: make(chan struct{})},
 	}
 	c.quiet = quiet.Logger(c.log)
 	b.consumers.Add(1)
@@ -56,7 +58,7 @@ type consumer struct {
 	log     *slog.Logger
 	quiet   *slog.Logger // for warnings that repeat
 
-	busy       chan struct{}  // has one element for each slot that runs a handler or waits for a message
+	places     places
 	goroutines sync.WaitGroup // of all slots
 }
 
@@ -64,6 +66,7 @@ type consumer struct {
 // all handlers have returned.
 func (c *consumer) run(ctx context.Context) {
 	defer c.goroutines.Wait()
+	c.goroutines.Go(func() { c.places.follow(ctx) })
 	var failures int
 	for {
 		s, err := c.connect(ctx)

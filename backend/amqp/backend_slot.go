@@ -22,20 +22,25 @@ const (
 	cancelTimeout = 3 * time.Second // during a stop
 )
 
-// slot runs one handler after the other, until the session fails or ctx ends. It first waits
-// if handlers of an earlier session still use all slots.
+// slot runs one handler after the other, until the session fails or ctx ends. It waits while the worker has no room for
+// it, or handlers of an earlier session still use all places.
 func (c *consumer) slot(ctx context.Context, s *subscriber, on *channel) {
-	select {
-	case c.busy <- struct{}{}:
-		defer func() { <-c.busy }()
-	case <-s.dead:
-	case <-ctx.Done():
-	}
+	place := &place{places: &c.places}
+	defer place.leave()
 	for ctx.Err() == nil && s.alive() {
+		if isTaken, changed := place.keep(); !isTaken {
+			select {
+			case <-changed:
+			case <-s.dead:
+			case <-ctx.Done():
+			}
+			continue
+		}
 		subscribed, err := s.subscribe(ctx, on, c.queue)
 		if err != nil {
 			return
 		}
+		subscribed.place = place
 		c.receive(ctx, subscribed)
 	}
 }
@@ -45,6 +50,7 @@ type subscription struct {
 	*subscriber
 	channel    *channel
 	tag        string
+	place      *place
 	deliveries <-chan amqp.Delivery
 }
 
@@ -120,8 +126,14 @@ var errCancelled = errors.New("RabbitMQ ended a subscription: the queue was prob
 func (c *consumer) receive(ctx context.Context, s *subscription) {
 	var failures int
 	for {
+		isTaken, changed := s.place.keep()
+		if !isTaken {
+			s.cancel(ctx)
+			return
+		}
 		s.waiting.add(s)
 		select {
+		case <-changed:
 		case <-ctx.Done():
 			s.cancel(ctx)
 			return
@@ -166,18 +178,22 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 		s.cancel(ctx) // first, so that the busy slot gets no other message
 		acknowledge(d)
 	})
+	c.places.addBusy(1)
 	err := c.handle(ctx, message)
-	if !long.Stop() {
-		<-acked
-		return false
-	}
-	if err != nil {
+	isAcked := !long.Stop()
+	if err != nil && !isAcked {
 		pause(ctx, s.session, *failures)
 		*failures++
 	} else {
 		*failures = 0
 	}
-	stopping := ctx.Err() != nil
+	c.places.addBusy(-1)
+	if isAcked {
+		<-acked
+		return false
+	}
+	isTaken, _ := s.place.keep()
+	stopping := ctx.Err() != nil || !isTaken
 	if stopping {
 		s.cancel(ctx) // first, so that no other message arrives
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/gate"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
@@ -47,13 +48,15 @@ type consumer struct {
 // errorPause is the wait after an error of Redis.
 const errorPause = 250 * time.Millisecond
 
-// run fetches messages for the free slots. After ctx has ended, it only completes the running ones.
+// run fetches messages for the worker's room. After ctx has ended, it only completes the running ones.
 //
 // A request for each message would limit the rate. So one request completes all messages that have finished
 // since the last one, and fetches new ones for their slots. An idle consumer sends nothing: it waits until its
 // group has seen a task in the queue.
 func (c *consumer) run(ctx context.Context, f *fetcher, g *group) {
 	defer f.flush()
+	ctx, worker := gate.Use(ctx, c.slots)
+	var changed <-chan struct{} // only while the worker has no room
 	finished := make(chan string, c.slots)
 	stop := ctx.Done()
 	var again <-chan time.Time
@@ -64,9 +67,11 @@ func (c *consumer) run(ctx context.Context, f *fetcher, g *group) {
 			free++
 		case <-c.ready:
 		case <-again:
+		case <-changed:
 		case <-stop:
 			stop = nil
 		}
+		changed = nil
 		for range len(finished) {
 			f.completed = append(f.completed, <-finished)
 			free++
@@ -81,7 +86,15 @@ func (c *consumer) run(ctx context.Context, f *fetcher, g *group) {
 		if free == 0 {
 			continue
 		}
-		tasks, left, err := f.fetch(free)
+		next := worker.Changed()
+		room, _ := worker.Room(c.slots - free)
+		if room == 0 {
+			changed = next
+			if len(f.completed) == 0 {
+				continue
+			}
+		}
+		tasks, left, err := f.fetch(room)
 		if ctx.Err() != nil {
 			f.release(tasks)
 			continue

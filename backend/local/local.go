@@ -14,11 +14,14 @@ package local
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/gate"
 )
 
 // Queue is a queue in memory. While runs are short, it holds three or more waiting messages
@@ -41,15 +44,23 @@ func New() *Queue { return &Queue{lanes: map[string]*lane{}} }
 
 // lane is one queue. Its fields are guarded by Queue.mu.
 type lane struct {
-	slots    int // of all workers
-	running  int
-	idle     int           // slots that wait for a message, or are about to take one
-	promised int           // by Room, and not used yet
-	began    time.Time     // the newest run that has ended
-	took     time.Duration // a moving average of the runs
-	waiting  []message
-	changed  sync.Cond     // a message has arrived, or a worker stops
-	more     chan struct{} // closed when there is room for a batch
+	consumers []*consumer
+	isFull    bool // a relay waits for room
+	running   int
+	idle      int           // slots that wait for a message, or are about to take one
+	promised  int           // by Room, and not used yet
+	began     time.Time     // the newest run that has ended
+	took      time.Duration // a moving average of the runs
+	waiting   []message
+	changed   sync.Cond     // a message has arrived, or a worker stops
+	more      chan struct{} // closed when there is room for a batch
+}
+
+// consumer is one call of Consume.
+type consumer struct {
+	gate           gate.Gate
+	slots, running int
+	wanted         clock.Signal // its lane is full
 }
 
 type message struct {
@@ -65,28 +76,41 @@ const (
 	mostQuick = 200
 	// shortRun is the recent time in which a run must have begun and ended. Otherwise no message may wait.
 	shortRun = time.Second
+	// followGap is the shortest time between two reactions to the work of other lanes.
+	followGap = 10 * time.Millisecond
 )
 
 // ahead returns how many messages may wait.
-func (l *lane) ahead() int {
+func (l *lane) ahead(slots int) int {
 	if time.Since(l.began) >= shortRun {
 		return 0
 	}
 	if l.took <= 0 {
-		return perSlot * l.slots
+		return perSlot * slots
 	}
-	quickRuns := int(min(time.Duration(l.slots)*quickWork/l.took, mostQuick))
-	return max(perSlot*l.slots, quickRuns)
+	quickRuns := int(min(time.Duration(slots)*quickWork/l.took, mostQuick))
+	return max(perSlot*slots, quickRuns)
 }
 
-func (l *lane) room() int { return max(0, l.slots+l.ahead()-l.running-len(l.waiting)) }
-
-// batchFits reports whether half of the waiting messages have started.
-func (l *lane) batchFits() bool { return l.room() > l.ahead()/2 }
+// room also reports whether half of the waiting messages have started.
+func (l *lane) room() (n int, batchFits bool) {
+	quickSlots := 0
+	for _, c := range l.consumers {
+		room, isQuick := c.gate.Room(c.running)
+		if n += room; isQuick {
+			quickSlots += c.slots
+		}
+	}
+	ahead := l.ahead(quickSlots)
+	n = max(0, n+ahead-len(l.waiting))
+	return n, n > ahead/2
+}
 
 func (l *lane) signalRoom() {
-	close(l.more)
-	l.more = make(chan struct{})
+	if _, batchFits := l.room(); batchFits {
+		close(l.more)
+		l.more, l.isFull = make(chan struct{}), false
+	}
 }
 
 // lane returns the queue with that name. The caller holds the lock.
@@ -106,7 +130,8 @@ func (q *Queue) Enqueue(_ context.Context, queue string, messages []waybill.Mess
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l := q.lane(queue)
-	n := min(len(messages), max(l.room(), l.promised))
+	room, _ := l.room()
+	n := min(len(messages), max(room, l.promised))
 	l.promised = max(0, l.promised-n)
 	for _, m := range messages[:n] {
 		l.waiting = append(l.waiting, message{Message: m, since: time.Now()})
@@ -122,30 +147,32 @@ func (q *Queue) Enqueue(_ context.Context, queue string, messages []waybill.Mess
 // waiting messages, so that the worker releases their rows. It ignores errors of handle,
 // because a relay enqueues the row again when its lease has expired.
 func (q *Queue) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
+	c := &consumer{slots: slots, wanted: clock.NewSignal()}
+	ctx, c.gate = gate.Use(ctx, slots)
 	q.mu.Lock()
 	l := q.lane(queue)
-	l.slots += slots
+	l.consumers = append(l.consumers, c)
 	l.signalRoom()
 	q.mu.Unlock()
-	stop := context.AfterFunc(ctx, func() {
+	var running sync.WaitGroup
+	running.Go(func() {
+		q.follow(ctx, l, c)
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		l.slots -= slots // the relay sends no more messages for them
+		l.consumers = slices.DeleteFunc(l.consumers, func(other *consumer) bool { return other == c }) // so it gets no more messages
 		l.promised = 0
 		l.changed.Broadcast()
 	})
-	defer stop()
-	var running sync.WaitGroup
 	for range slots {
 		running.Go(func() {
 			for {
-				message, ok := q.next(ctx, l)
+				message, ok := q.next(ctx, l, c)
 				if !ok {
 					return
 				}
 				began := time.Now()
 				_ = handle(ctx, message)
-				q.done(l, began)
+				q.done(l, c, began)
 			}
 		})
 	}
@@ -153,11 +180,30 @@ func (q *Queue) Consume(ctx context.Context, queue string, slots int, handle bac
 	return nil
 }
 
+// follow signals the room that a worker gains without finishing a message of this lane, until ctx ends.
+func (q *Queue) follow(ctx context.Context, l *lane, c *consumer) {
+	for again := true; again; again = clock.Sleep(ctx, followGap) {
+		changed := c.gate.Changed()
+		q.mu.Lock()
+		if l.isFull {
+			l.signalRoom()
+		} else {
+			changed = nil
+		}
+		q.mu.Unlock()
+		select {
+		case <-changed:
+		case <-c.wanted:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // next waits for a message. It returns false when ctx has ended and no message is left.
 //
 // Slots that have waited longer come first. Otherwise a worker that releases each row at once, because
 // its runs hang, could take the messages away from a healthy one.
-func (q *Queue) next(ctx context.Context, l *lane) (waybill.Message, bool) {
+func (q *Queue) next(ctx context.Context, l *lane, c *consumer) (waybill.Message, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	before := l.idle
@@ -173,14 +219,16 @@ func (q *Queue) next(ctx context.Context, l *lane) (waybill.Message, bool) {
 	first := l.waiting[0]
 	l.waiting = l.waiting[1:]
 	l.running++
+	c.running++
 	return first.Message, true
 }
 
 // done frees a slot, and signals room once half of the waiting messages have started.
-func (q *Queue) done(l *lane, began time.Time) {
+func (q *Queue) done(l *lane, c *consumer, began time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l.running--
+	c.running--
 	took := time.Since(began)
 	if l.took == 0 {
 		l.took = took
@@ -189,9 +237,7 @@ func (q *Queue) done(l *lane, began time.Time) {
 	if began.After(l.began) {
 		l.began = began
 	}
-	if l.batchFits() {
-		l.signalRoom()
-	}
+	l.signalRoom()
 }
 
 // Room returns the number of messages that fit now. more is closed when a batch fits.
@@ -199,8 +245,12 @@ func (q *Queue) Room(queue string) (n int, more <-chan struct{}) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l := q.lane(queue)
-	if l.batchFits() {
-		n = l.room()
+	n, batchFits := l.room()
+	if !batchFits {
+		n, l.isFull = 0, true
+		for _, c := range l.consumers {
+			c.wanted.Send()
+		}
 	}
 	l.promised = max(l.promised, n)
 	return n, l.more

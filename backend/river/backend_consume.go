@@ -17,6 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/gate"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 )
 
@@ -36,7 +37,9 @@ func (b *Backend) Consume(ctx context.Context, queue string, slots int, handle b
 		return err
 	}
 	log := b.log.With("queue", queue)
+	ctx, worker := gate.Use(ctx, slots)
 	c := &consumer{
+		gate:    worker,
 		backend: b, queue: queue, handle: handle, log: log, quiet: quiet.Logger(log),
 		running:  make(chan struct{}, slots),
 		due:      clock.NewSignal(),
@@ -71,6 +74,7 @@ type consumer struct {
 	log     *slog.Logger
 	quiet   *slog.Logger // for warnings that repeat
 
+	gate     gate.Gate
 	running  chan struct{} // has one element for each running job
 	due      clock.Signal  // a fetch may find a job
 	freed    clock.Signal  // a job has ended
@@ -126,7 +130,7 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 	defer forget()
 	for ctx.Err() == nil {
 		next := time.Now().Add(fetchCooldown)
-		limit := c.freeSlots()
+		changed, limit := c.gate.Changed(), c.freeSlots()
 		jobs, err := c.fetch(fetching, limit)
 		c.shared.warn(ctx, fetchFailed, err, "queue", c.queue)
 		for _, j := range jobs {
@@ -137,23 +141,31 @@ func (c *consumer) fetchAndRun(ctx context.Context) {
 				c.report(c.run(ctx, j))
 			})
 		}
-		c.awaitFetch(ctx, next, len(jobs) == limit)
+		if len(jobs) < limit { // more room would find no more jobs
+			changed = nil
+		}
+		c.awaitFetch(ctx, next, len(jobs) == limit, changed)
 	}
 }
 
-func (c *consumer) freeSlots() int { return cap(c.running) - len(c.running) }
+func (c *consumer) freeSlots() int {
+	room, _ := c.gate.Room(len(c.running))
+	return room
+}
 
-// awaitFetch waits for a notification or the end of a job, and then until next. It returns earlier
+// awaitFetch waits for a notification or for room, and then until next. It returns earlier
 // if jobs are due and most slots are free, because waiting would hardly make the batch larger.
-func (c *consumer) awaitFetch(ctx context.Context, next time.Time, due bool) {
+func (c *consumer) awaitFetch(ctx context.Context, next time.Time, due bool, changed <-chan struct{}) {
 	var cooldown <-chan time.Time
-	mostAreFree := func() bool { return 4*c.freeSlots() >= 3*cap(c.running) }
+	mostAreFree := func() bool { return c.freeSlots() >= max(1, 3*len(c.running)) }
 	for !due || !mostAreFree() {
 		select {
 		case <-ctx.Done():
 			return
 		case <-cooldown:
 			return
+		case <-changed:
+			changed = nil
 		case <-c.due:
 			due = true
 		case <-c.freed: // behind a pooler, new jobs have no notifications

@@ -11,8 +11,9 @@
 //   - judge turns the outcome and that verdict into a write for each delivery, without any I/O.
 //   - record sends those writes in the background.
 //
-// slots.go shares the slots between receivers, using the rule in slots_share.go. batch.go combines the database writes
-// of all slots, and stop.go shuts the executor down. Most of its tests are in package worker.
+// slots.go shares the slots between receivers, using the rule in slots_share.go, and slots_gate.go and slots_watch.go
+// decide how many messages are fetched for them. batch.go combines the database writes of all slots, and stop.go shuts
+// the executor down. Most of its tests are in package worker.
 package executor
 
 import (
@@ -26,6 +27,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/gate"
 	"github.com/waybill-go/waybill/internal/engine/outage"
 	"github.com/waybill-go/waybill/internal/engine/quarantine"
 	"github.com/waybill-go/waybill/internal/engine/record"
@@ -61,7 +64,6 @@ type Executor struct {
 	taking     sync.Map                  // a channel for each delivery id, which is closed after its take
 	warned     sync.Map                  // when logUnable last warned about each receiver
 	deferred   sync.Map                  // keys whose queued rows are released
-	excusing   sync.Map                  // the receivers whose excuse a goroutine renews
 	tally      heartbeat.Tally
 	reports    heartbeat.Reports
 	failures   *slog.Logger // logs a warning once in a while
@@ -88,7 +90,7 @@ func New(config Config) *Executor {
 		log:      config.Logger.With("worker", id),
 		lifetime: newLifetime(config.Slots),
 	}
-	e.slots = &slots{shares: newShares(e.config, e.registry)}
+	e.slots = &slots{shares: newShares(e.config, e.registry), used: clock.NewSignal()}
 	e.extending = make(chan struct{}, 1)
 	e.isolation.waiting, e.evidence.of = map[int64]time.Time{}, map[receiverKey]*trail{}
 	e.takes = newBatcher(e.takeBatch, e.databaseWorks)
@@ -109,12 +111,16 @@ func New(config Config) *Executor {
 // ID returns the id that rows show in claimed_by.
 func (e *Executor) ID() string { return e.id }
 
-// SlotsPerLane returns how many messages the consumer of one queue should fetch.
+// SlotsPerLane returns how many messages the consumer of one queue may hold at most.
 func (e *Executor) SlotsPerLane() int { return e.slots.perLane() }
 
-// Watch returns the context in which the consumer of a lane can report its trouble.
+// Watch returns the context in which the consumer of a lane finds its gate, and can report its trouble.
 func (e *Executor) Watch(ctx context.Context, lane string) context.Context {
-	return e.reports.Watch(ctx, lane)
+	ctx = e.reports.Watch(ctx, lane)
+	if l := e.slots.lane(lane); l != e.slots.direct {
+		return gate.With(ctx, laneGate{e.slots, l})
+	}
+	return ctx
 }
 
 // UntilStopped is the consume function for a caller that reads no queue itself.
@@ -134,6 +140,11 @@ func (e *Executor) Run(ctx context.Context, consume func(context.Context) error)
 	defer e.shareConnections()()
 	defer e.outages.Start(ctx, e.config.Lanes)()
 	defer e.startHeartbeat(ctx)()
+	if e.config.OwnQueues {
+		var watch sync.WaitGroup
+		defer watch.Wait()
+		watch.Go(e.watchLanes)
+	}
 	close(e.started)
 	defer e.cancels.start(e.runs)()
 	e.log.Info("worker started", "lanes", e.config.Lanes, "slots", e.config.Slots)

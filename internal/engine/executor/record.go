@@ -22,7 +22,12 @@ func (e *Executor) record(r *run, results []result) <-chan struct{} {
 	if first.kind == busy { // nothing has run, so neither the slot nor the caller waits for the database
 		e.slots.leave(r.slot)
 		e.letGo(r.delivery.Claim())
-		e.releaseLater(e.logRelease(*first), r.delivery.Claim(), first.outcome)
+		e.background(false, func() {
+			e.release(e.logRelease(*first), first.release(r.delivery.Claim()))
+			if errors.Is(first.reason, errNoShare) && first.delay < relayLag {
+				e.slots.handedBack(r.slot.lane)
+			}
+		})
 		return nil
 	}
 	e.applyDeferral(r, *first)

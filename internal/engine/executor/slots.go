@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/share"
 )
 
 // slotWait is how long a message waits for a slot. Then another worker can have it.
@@ -16,7 +18,9 @@ const slotWait = 10 * time.Second
 type slots struct {
 	mu sync.Mutex
 	shares
-	alone *ticket // holds all slots, or waits for them
+	alone   *ticket       // holds all slots, or waits for them
+	used    clock.Signal  // wakes the watch
+	changed chan struct{} // nil unless a consumer waits for a change
 }
 
 // ticket is a message on its way through the worker. It needs one slot for its take and its run.
@@ -48,7 +52,7 @@ func (t *ticket) begin(r *receiverShare, target string) {
 	}
 	t.key = target
 	if r.keys[target] == nil {
-		r.keys[target] = &runs{}
+		r.keys[target] = &runs{isKey: true}
 	}
 	r.keys[target].begin(t.began)
 }
@@ -69,8 +73,9 @@ func (t *ticket) end() {
 type need int
 
 const (
-	oneSlot  need = iota
-	allSlots      // only one caller at a time may ask for them
+	oneSlot    need = iota
+	promptSlot      // or none, because its message has come through a gate
+	allSlots        // only one caller at a time may ask for them
 )
 
 // ask requests the slots for a take.
@@ -84,18 +89,20 @@ func (s *slots) ask(l *lane, needs need) *ticket {
 		l.fetched = append(l.fetched, t)
 	}
 	s.assign()
+	s.used.Send()
 	return t
 }
 
-// fullParty describes a slow key or receiver without room. It is zero if the party is not slow.
+// fullParty describes a key or receiver without room.
 type fullParty struct {
-	isKey  bool
+	party  *runs // only its isKey may be read without the lock
 	runs   int
 	length time.Duration // of the runs
+	blocks bool          // it is slow, and there is no reason to think that another worker has room
 }
 
 // start lets a delivery run in the slot of its take, if its party has room.
-func (s *slots) start(t *ticket, d *waybill.Delivery) (started bool, full fullParty) {
+func (s *slots) start(t *ticket, declared *waybill.Receiver, d *waybill.Delivery) (started bool, full fullParty) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t == s.alone {
@@ -107,36 +114,21 @@ func (s *slots) start(t *ticket, d *waybill.Delivery) (started bool, full fullPa
 		s.assign()
 		return true, fullParty{}
 	}
-	room := s.roomOf(t.lane, 0)
+	room := s.roomOf(t.lane, 0, 0)
 	if !room.fitsReceiver(r) {
-		if r.slow() {
-			return false, fullParty{runs: r.count, length: r.length()}
-		}
-		return false, fullParty{}
+		return false, fullParty{&r.runs, r.count, r.length(), r.slow()}
 	}
 	if key := r.keys[d.Target]; key != nil && !room.fitsKey(r, key.count) {
-		return false, fullParty{isKey: true, runs: key.count, length: key.length()}
+		full = fullParty{key, key.count, key.length(), !t.lane.hasGate || time.Since(key.passedAt) < share.BlockingRun}
+		if t.lane.hasGate { // another worker may soon have room, unless the key hangs
+			full.length = min(full.length, max(readEvery, time.Since(key.began)-share.LongRun))
+		}
+		return false, full
 	}
 	t.begin(r, d.Target)
+	s.noteBacklog(t.lane, declared, d)
 	s.assign()
 	return true, fullParty{}
-}
-
-// excuse makes a lane wait for a slow receiver again.
-func (s *slots) excuse(receiver string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.receivers[receiver].excused = time.Now().Add(relayLag)
-}
-
-// waiting returns how many messages of a lane wait for a slot, and for how long the first one has.
-func (s *slots) waiting(lane string) (messages int, longest time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if fetched := s.lane(lane).fetched; len(fetched) > 0 {
-		return len(fetched), time.Since(fetched[0].arrived)
-	}
-	return 0, 0
 }
 
 // leave frees the slot of a ticket, or ends its wait.
@@ -151,8 +143,10 @@ func (s *slots) leave(t *ticket) {
 		t.lane.fetched = without(t.lane.fetched, t)
 	case t.receiver == nil:
 		t.lane.taking--
+		t.lane.noteLeft(t.arrived)
 	default:
 		t.end()
+		t.lane.noteLeft(t.began)
 	}
 	t.holds = false
 	s.assign()
@@ -164,9 +158,14 @@ func (s *slots) assign() {
 		if t != s.alone {
 			t.lane.fetched = without(t.lane.fetched, t)
 			t.lane.taking++
+			t.lane.grantedAt = time.Now()
 		}
 		t.holds = true
 		t.granted <- struct{}{}
+	}
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
 	}
 }
 
@@ -216,7 +215,7 @@ func (s *slots) takesAtMost(n int) bool {
 // await reports whether a ticket gets its slot in time, and before either context ends.
 func (s *slots) await(ctx, stopping context.Context, t *ticket, wait time.Duration) bool {
 	end := time.Now().Add(wait)
-	for len(t.granted) == 0 && time.Now().Before(end) {
+	for len(t.granted) == 0 && time.Now().Before(end) && !s.isSurplus(t) {
 		select {
 		case <-t.granted:
 			return stopping.Err() == nil
@@ -224,10 +223,7 @@ func (s *slots) await(ctx, stopping context.Context, t *ticket, wait time.Durati
 			return false
 		case <-ctx.Done():
 			return false
-		case <-time.After(min(slowAfter, time.Until(end))): // a party may have become slow
-			s.mu.Lock()
-			s.assign()
-			s.mu.Unlock()
+		case <-time.After(min(slowAfter, time.Until(end))):
 		}
 	}
 	return len(t.granted) > 0 && stopping.Err() == nil

@@ -2,6 +2,7 @@ package executor
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -31,6 +32,11 @@ type lane struct {
 	receivers       []*receiverShare
 	taking, running int       // slots
 	fetched         []*ticket // wait for a slot, oldest first
+	demand
+
+	// These are for the watch, and don't need the lock.
+	reading    atomic.Pointer[reading]
+	handedBack atomic.Bool
 }
 
 func (l *lane) held() int { return l.taking + l.running }
@@ -54,38 +60,41 @@ func (l *lane) weight() int {
 // receiverShare has the runs of a receiver.
 type receiverShare struct {
 	runs
-	lane    *lane
-	keys    map[string]*runs // those with a run; nil for a receiver without keys
-	excused time.Time        // until then it is not slow, because no other receiver has work
+	lane *lane
+	keys map[string]*runs // those with a run; nil for a receiver without keys
 }
 
 // runs are those of a receiver or a key.
 type runs struct {
-	count        int
-	began, ended time.Time     // the last time of each
-	took         time.Duration // the run that ended last
+	count          int
+	began, ended   time.Time     // the last time of each
+	took           time.Duration // the run that ended last
+	isKey          bool
+	passedAt       time.Time // zero unless its lane fetches although it has no room; a run that begins or ends resets it
+	contestedUntil time.Time // for a receiver: others are assumed to wait behind it
 }
 
 func (r *runs) begin(now time.Time) {
 	r.count++
-	r.began = now
+	r.began, r.passedAt = now, time.Time{}
 }
 
 func (r *runs) end(began time.Time) {
 	r.count--
-	r.ended = time.Now()
+	r.ended, r.passedAt = time.Now(), time.Time{}
 	r.took = r.ended.Sub(began)
 }
 
 // length estimates how long the runs take.
 func (r *runs) length() time.Duration { return max(r.took, time.Since(r.began)) }
 
-// slow reports whether the lane should stop waiting for a key without room.
-func (r *runs) slow() bool { return r.count > 0 && time.Since(r.began) >= slowAfter }
+// standsStill reports whether a party hasn't started a run for a moment.
+func (r *runs) standsStill() bool { return r.count > 0 && time.Since(r.began) >= slowAfter }
 
-// slow asks for more of a receiver than of a key, because the slots of a paused receiver can become idle.
-func (r *receiverShare) slow() bool {
-	return r.count > 0 && time.Since(r.began) >= share.BlocksFor(r.took) && !time.Now().Before(r.excused)
+// slow reports whether a party without room may be delayed or paused. It asks for more of a receiver than of a key,
+// because the slots of a paused receiver can become idle.
+func (r *runs) slow() bool {
+	return r.standsStill() && (r.isKey || time.Since(r.began) >= share.BlocksFor(r.took))
 }
 
 func newShares(config Config, registry *waybill.Registry) shares {
@@ -155,20 +164,29 @@ func (s *shares) free() int {
 }
 
 // mayTake reports whether a lane gets a slot for a message. A message does not name its party, and a
-// taken row must not wait. So the lane waits while any of its parties has no room, unless that one is slow.
-func (s *shares) mayTake(l *lane) bool {
-	if s.free() <= 0 && !s.unlimited {
+// taken row must not wait. So the lane waits while any of its parties has no room, unless it has passed that one.
+func (s *shares) mayTake(l *lane) bool { return s.roomOf(l, l.taking, 0).fitsAll(l, l.hasPassed) }
+
+// hasPassed doesn't wait for the watch if a slow key's messages have been fetched anyway, or if a slow receiver has just
+// been paused for the others.
+func (l *lane) hasPassed(party *runs) bool {
+	isKnown := (party.isKey && !l.hasGate) || time.Now().Before(party.contestedUntil)
+	return !party.passedAt.IsZero() || (isKnown && party.slow())
+}
+
+// fitsAll reports whether some party of a lane has room, and every other one has room too or is passed.
+func (room room) fitsAll(l *lane, isPassed func(*runs) bool) bool {
+	if room.left <= 0 && !room.unlimited {
 		return false
 	}
-	room := s.roomOf(l, l.taking)
-	anyFits := l == s.direct
+	anyFits := l == room.direct
 	for _, r := range l.receivers {
 		fits := room.fitsReceiver(r)
-		if !fits && !r.slow() {
+		if !fits && !isPassed(&r.runs) {
 			return false
 		}
 		for _, key := range r.keys {
-			if !room.fitsKey(r, key.count) && !key.slow() {
+			if !room.fitsKey(r, key.count) && !isPassed(key) {
 				return false
 			}
 		}
@@ -187,8 +205,9 @@ type room struct {
 	otherKeys     bool // a key of another lane has a run, so its idle neighbours get a spare slot
 }
 
-func (s *shares) roomOf(l *lane, before int) room {
-	room := room{shares: s, before: before, left: s.free() + l.taking - before}
+// roomOf assumes that the worker has extra more free slots than it has.
+func (s *shares) roomOf(l *lane, before, extra int) room {
+	room := room{shares: s, before: before, left: s.free() + extra + l.taking - before}
 	if l == s.direct {
 		return room
 	}

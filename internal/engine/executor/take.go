@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/gate"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/store"
@@ -45,12 +46,17 @@ func (e *Executor) awaitSlot(ctx context.Context, job Job) (*ticket, error) {
 	if err := e.awaitRun(ctx); err != nil {
 		return nil, fmt.Errorf("delivery %d: %w", job.Message.DeliveryID, err)
 	}
-	for {
-		if slot := e.acquire(ctx, job, oneSlot, slotWait); slot != nil {
+	needs := oneSlot
+	if job.Lane != "" && gate.IsUsed(ctx) {
+		needs = promptSlot
+	}
+	for ; ; needs = oneSlot {
+		if slot := e.acquire(ctx, job, needs, slotWait); slot != nil {
 			return slot, nil
 		}
 		// If the release fails, the message waits for the database, because its row would wait for its lease.
 		if err := e.releaseNow(job.Message); err == nil || ctx.Err() != nil || e.stopping.Err() != nil {
+			e.slots.handedBack(e.slots.lane(job.Lane))
 			return nil, err
 		}
 	}

@@ -1,0 +1,52 @@
+// Package gate lets the consumer of a queue ask its worker how many more messages it should fetch. The worker travels in
+// the context of Consume, so it passes through a program's wrappers, and an adapter that doesn't ask still works.
+package gate
+
+import "context"
+
+// Worker is the slots of one lane.
+type Worker interface {
+	// Room returns how many more messages a consumer should fetch while it holds that many, including those that run.
+	// isQuick means that slots become free so often that a message may wait for one.
+	Room(held int) (n int, isQuick bool)
+	// Changed returns a channel that is closed when the room may have changed. Call it before Room.
+	Changed() <-chan struct{}
+}
+
+// Gate is what one call of Consume knows of its worker.
+type Gate struct {
+	Worker
+	slots int
+}
+
+type (
+	key  struct{}
+	used struct{}
+)
+
+// With returns the context for Consume.
+func With(ctx context.Context, w Worker) context.Context { return context.WithValue(ctx, key{}, w) }
+
+// Use promises that a consumer follows its gate. The consumer has to pass the returned context to its handler.
+func Use(ctx context.Context, slots int) (context.Context, Gate) {
+	w, found := ctx.Value(key{}).(Worker)
+	if !found {
+		return ctx, Gate{open(slots), slots}
+	}
+	return context.WithValue(ctx, key{}, used{}), Gate{w, slots}
+}
+
+// IsUsed reports whether a handler's message has come through a gate.
+func IsUsed(ctx context.Context) bool { return ctx.Value(key{}) == used{} }
+
+// Room is the worker's room, as far as the consumer has free slots.
+func (g Gate) Room(held int) (n int, isQuick bool) {
+	n, isQuick = g.Worker.Room(held)
+	return max(0, min(n, g.slots-held)), isQuick
+}
+
+// open is for a program that calls Consume itself.
+type open int
+
+func (slots open) Room(int) (int, bool) { return int(slots), true }
+func (open) Changed() <-chan struct{}   { return nil }

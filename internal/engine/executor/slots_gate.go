@@ -1,0 +1,123 @@
+package executor
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/waybill-go/waybill"
+)
+
+// A message that waits in one worker is out of reach for all the others. So a lane only fetches as many messages as it
+// could start whichever receiver and key they are for, and the rest stay in the queue for the first worker with room.
+
+const (
+	// moment is how long a lane may stand still before it hands back the messages that it has fetched in vain.
+	moment = 250 * time.Millisecond
+	// quickAfter is how many messages have to pass through a lane, each within a moment, before it fetches ahead.
+	quickAfter = 8
+	// offerTicks is for how many ticks of the watch a lane with a backlog may leave a free slot unused.
+	offerTicks = 2
+)
+
+// demand is what a worker knows about the messages of a lane.
+type demand struct {
+	hasGate   bool      // a consumer asks for its room
+	grantedAt time.Time // its last slot
+	backlog   int       // for how many more ticks other lanes assume that its messages wait, and leave it its part
+	quickOnes int       // in a row
+	quickAt   time.Time // when the last of them left
+}
+
+func (d *demand) isQuick() bool { return d.quickOnes >= quickAfter && time.Since(d.quickAt) < moment }
+
+// noteLeft takes note of a message that has held a slot since a time.
+func (d *demand) noteLeft(since time.Time) {
+	if now := time.Now(); now.Sub(since) < moment {
+		if now.Sub(d.quickAt) >= moment {
+			d.quickOnes = 0
+		}
+		d.quickOnes, d.quickAt = min(d.quickOnes+1, quickAfter), now
+	}
+}
+
+// noteBacklog assumes that more messages wait if a delivery has had to wait for the last room of its lane.
+func (s *slots) noteBacklog(l *lane, r *waybill.Receiver, d *waybill.Delivery) {
+	since := d.DueAt
+	if r.Flow != nil { // it may just have waited for its turn
+		since = d.EnqueuedAt
+	}
+	if len(s.queues) > 1 && l.hasGate && (l.backlog > 0 || d.ClaimedAt.Sub(since) >= moment) && s.startable(l) <= l.taking {
+		l.backlog = offerTicks
+	}
+}
+
+// laneGate implements gate.Worker.
+type laneGate struct {
+	*slots
+	of *lane
+}
+
+func (g laneGate) Room(held int) (n int, isQuick bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	l := g.of
+	l.hasGate = true
+	limit := l.running + g.startable(l)
+	if isQuick = l.isQuick(); isQuick { // otherwise each slot would be idle during a fetch
+		limit *= 2
+	}
+	return limit - max(held, l.held()+len(l.fetched)), isQuick // with a fallback queue, the lane has two consumers
+}
+
+func (g laneGate) Changed() <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.changed == nil {
+		g.changed = make(chan struct{})
+	}
+	return g.changed
+}
+
+// startable returns how many more runs a lane could start, including those of its takes. Since no fetched message stands
+// in line for a slot, this is also where lanes get equal parts: it leaves slots to lanes with a backlog that hold fewer,
+// and counts on one slot of a quick lane that holds more, because that lane never leaves one free.
+func (s *slots) startable(l *lane) int {
+	return sort.Search(s.perLane()-l.running, func(before int) bool {
+		left, lent := 0, 0
+		for _, other := range s.queues {
+			if other == l || (other.backlog == 0 && !other.isQuick()) {
+				continue
+			}
+			lead := l.weight() - l.taking + before - other.weight()
+			if lead < 0 && other.isQuick() {
+				lent = 1
+			}
+			if other.grantedAt.Before(l.grantedAt) {
+				lead++
+			}
+			if other.backlog > 0 && lead > 0 && s.mayTake(other) {
+				left += lead
+			}
+		}
+		return !s.roomOf(l, before, lent-left).fitsAll(l, l.hasPassed)
+	})
+}
+
+// isSurplus reports whether a message should go to another worker, because the room that it was fetched for is gone. That
+// happens when quick runs turn slow, or when two lanes fetch for the same slot, which then both seem to have a backlog.
+func (s *slots) isSurplus(t *ticket) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.assign() // a party may have become slow
+	l, isRecent := t.lane, func(l *lane) bool { return time.Since(l.grantedAt) < moment }
+	if t.needs != promptSlot || t.holds || s.alone != nil || l.taking > 0 || isRecent(l) || s.startable(l) > 0 {
+		return false
+	}
+	for _, other := range s.queues {
+		if other == l || isRecent(other) {
+			other.backlog = offerTicks
+		}
+	}
+	return time.Since(t.arrived) >= moment || !slices.ContainsFunc(s.queues, isRecent)
+}
