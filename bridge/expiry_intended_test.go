@@ -27,12 +27,14 @@ func TestIntendedExpiryIsOnlyAHint(t *testing.T) {
 		err   error
 		hint  string // empty for an alert
 	}{
-		"a rate per key":        {flow: &waybill.Flow{PerKey: every(10 * time.Second)}, users: 2, hint: "bridge limit"},
-		"one a minute per key":  {flow: &waybill.Flow{PerKey: every(time.Minute)}, users: 2, hint: "bridge limit"},
-		"a concurrency per key": {flow: &waybill.Flow{PerKey: waybill.Limit{Concurrency: 1}}, users: 1, takes: 7 * time.Second, hint: "bridge limit"},
-		"a snooze":              {users: 1, err: snooze, hint: "snoozes them"},
-		"a long snooze":         {users: 1, err: waybill.Snooze(time.Hour), hint: "snoozes them"},
+		"a rate per key":           {flow: &waybill.Flow{PerKey: every(10 * time.Second)}, users: 2, hint: "bridge limit"},
+		"one a minute per key":     {flow: &waybill.Flow{PerKey: every(time.Minute)}, users: 2, hint: "bridge limit"},
+		"a rate and a concurrency": {flow: &waybill.Flow{PerKey: waybill.Limit{Rate: 1, Per: time.Minute, Concurrency: 1}}, users: 2, hint: "bridge limit"},
+		"a rate in order":          {flow: &waybill.Flow{PerKey: every(time.Hour), Ordered: true}, users: 2, hint: "bridge limit"},
+		"a snooze":                 {users: 1, err: snooze, hint: "snoozes them"},
+		"a long snooze":            {users: 1, err: waybill.Snooze(time.Hour), hint: "snoozes them"},
 
+		"slow runs below a concurrency": {flow: &waybill.Flow{PerKey: waybill.Limit{Concurrency: 1}}, users: 1, takes: 7 * time.Second},
 		"too few slots for the keys":    {flow: &waybill.Flow{PerKey: every(10 * time.Second)}, users: 100, takes: 15 * time.Second},
 		"too few slots for a slow rate": {flow: &waybill.Flow{PerKey: every(time.Hour)}, users: 1000, takes: 15 * time.Second},
 		"too few slots for one key":     {flow: &waybill.Flow{PerKey: every(time.Second)}, users: 1, takes: 15 * time.Second},
@@ -119,4 +121,27 @@ func TestExpiryLongAfterASnoozeAlerts(t *testing.T) {
 		m.fireEvery(2*time.Second, 270*time.Second, mail("export", ""))
 		m.wantExpiryAlert()
 	})
+}
+
+// A key has one call at a time, which the program hasn't asked for. And a rate counts calls, however many events they have.
+func TestExpiryBehindSlowCallsAlerts(t *testing.T) {
+	t.Parallel()
+	for name, flow := range map[string]*waybill.Flow{
+		"no limit":       nil,
+		"an unused rate": {Key: waybill.KeyOf(func(reading) string { return "meter" }), PerKey: waybill.Limit{Rate: 1, Per: 3 * time.Second}},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			bubble.Slow(t)
+			m := newMailer(t, stores.SQLite(t))
+			waybill.Declare[reading](m.reg, "reading")
+			slow := func(context.Context, []reading) error { time.Sleep(10 * time.Second); return nil }
+			waybill.OnMany(m.reg, "meter", slow, waybill.Options{ExpiresAfter: 20 * time.Second, MaxEvents: 5, Flow: flow})
+			m.run(local.New(), 2)
+			for range 115 {
+				m.fire(2, reading{})
+				time.Sleep(2 * time.Second)
+			}
+			m.wantExpiryAlert()
+		})
+	}
 }

@@ -17,7 +17,7 @@ const Expiring Kind = "expiring"
 
 var expiringKind = definition{
 	Kind:      Expiring,
-	Meaning:   "At least a fifth of a receiver's deliveries keep expiring, and not because of a snooze or a limit per key.",
+	Meaning:   "At least a fifth of a receiver's deliveries keep expiring, and not because of a snooze or a rate per key.",
 	Reads:     expiryCauses,
 	Reporters: []reporter{expiring},
 	Buttons:   expiringButtons,

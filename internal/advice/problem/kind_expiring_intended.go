@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/advice/read"
-	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
@@ -17,14 +16,15 @@ import (
 
 // Some programs want their work to expire: they send each user one nudge and drop the rest, or snooze for a payment that
 // may never come. But such a receiver can also lack slots, so its declaration alone is no excuse. We check a sample of the
-// expired deliveries instead: was each one snoozed, or was its key using all that its limit allows?
+// expired deliveries instead: was each one snoozed, or was its key using all that its rate allows? A concurrency is never
+// an excuse. It doesn't say how much work the program wants, and any slow destination uses it up.
 
 // intent says why deliveries expire by design.
 type intent string
 
 const (
 	bySnooze   intent = "their receiver snoozes them until their time is up"
-	byKeyLimit intent = "their keys have used up their limit"
+	byKeyLimit intent = "their keys have used up their rate limit"
 )
 
 const (
@@ -92,7 +92,7 @@ func startsPromptly(s *read.State, r *read.Receiver, runs []store.Attempt) bool 
 	return 2*len(slow) < len(runs)
 }
 
-// waitsForKeys stands in for usedKeyLimit where the sample is too short. Most keys must be waiting for their own limit
+// waitsForKeys stands in for usedKeyLimit where the sample is too short. Most keys must be waiting for their own rate
 // now. Between two bursts, it is enough that all deliveries that did run have started as soon as they were due. Most of
 // them isn't enough, because if other work holds the slots for a while, the late ones expire instead of running.
 func waitsForKeys(r *read.Receiver, runs []store.Attempt) bool {
@@ -100,42 +100,27 @@ func waitsForKeys(r *read.Receiver, runs []store.Attempt) bool {
 		return false
 	}
 	late := read.Where(runs, func(a store.Attempt) bool { return a.TakenAt.Sub(a.DueAt) >= promptStart })
-	return r.Keys(flow.Rate)+r.Keys(flow.Concurrency) > r.Keys(flow.Turn)+r.Keys(flow.Share) || (len(runs) > 0 && len(late) == 0)
+	others := r.Keys(flow.Concurrency) + r.Keys(flow.Order) + r.Keys(flow.Turn) + r.Keys(flow.Share)
+	return r.Keys(flow.Rate) > others || (len(runs) > 0 && len(late) == 0)
 }
 
-// usedKeyLimit reports whether a key ran as much as its limit allows while one of its deliveries waited to expire. That
+// usedKeyLimit reports whether a key ran as much as its rate allows while one of its deliveries waited to expire. That
 // isn't known if the runs, which are complete since begin, don't go back far enough.
 func usedKeyLimit(r *read.Receiver, expired store.Attempt, runs []store.Attempt, begin time.Time) (used, known bool) {
 	if r.Flow == nil {
 		return false, true
 	}
-	limit := read.LimitOf(r.Flow, flow.OneKey, expired.Target).InForce
-	if limit.None() {
+	rate := read.LimitOf(r.Flow, flow.OneKey, expired.Target).InForce.Rate
+	if rate <= 0 {
 		return false, true
 	}
-	life, since := expired.EndedAt.Sub(expired.DueAt), expired.DueAt
-	if limit.Rate > 0 { // an earlier run can have used up the rate
-		since = since.Add(-time.Duration(min(1/limit.Rate, read.RecentTime.Seconds()) * float64(time.Second)))
-	}
-	var starts float64
-	var busy time.Duration
-	for _, run := range runs {
-		if run.Target != expired.Target || run.TakenAt.After(expired.EndedAt) {
-			continue
-		}
-		if !run.TakenAt.Before(since) {
-			starts++
-		}
-		busy += max(0, clock.Earliest(run.EndedAt, expired.EndedAt).Sub(clock.Latest(run.TakenAt, expired.DueAt)))
-	}
-	for _, run := range r.Runs {
-		if run.Target == expired.Target {
-			busy += max(0, expired.EndedAt.Sub(clock.Latest(run.TakenAt, expired.DueAt)))
-		}
-	}
-	usedRate := limit.Rate > 0 && starts >= max(1, math.Floor(usedShare*limit.Rate*life.Seconds()))
-	usedSlots := limit.Concurrency > 0 && busy.Seconds() >= usedShare*float64(limit.Concurrency)*life.Seconds()
-	return usedRate || usedSlots, since.After(begin)
+	// An earlier run can have used up the rate.
+	since := expired.DueAt.Add(-time.Duration(min(1/rate, read.RecentTime.Seconds()) * float64(time.Second)))
+	starts := read.Where(runs, func(a store.Attempt) bool {
+		return a.Target == expired.Target && !a.TakenAt.Before(since) && !a.TakenAt.After(expired.EndedAt)
+	})
+	life := expired.EndedAt.Sub(expired.DueAt)
+	return float64(len(starts)) >= max(1, math.Floor(usedShare*rate*life.Seconds())), since.After(begin)
 }
 
 // lastRunOf returns the zero value for a delivery that has expired without a run.
