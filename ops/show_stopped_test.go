@@ -103,3 +103,39 @@ func (b *testBundle) announceNextDeploy() {
 		}
 	}
 }
+
+// staleRuns still lists runs that have ended, as if they had done so between two of the caller's reads.
+type staleRuns struct {
+	store.Store
+	runs []store.Delivery
+}
+
+func (s staleRuns) Deliveries(ctx context.Context, filter store.Filter) ([]store.Delivery, error) {
+	if filter.Status == waybill.Running || filter.IDs != nil {
+		return s.runs, nil
+	}
+	return s.Store.Deliveries(ctx, filter)
+}
+
+func TestARunThatEndsDuringAReadWasNotStopped(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b, _ := longJob(t, errors.New("connection refused"))
+		time.Sleep(time.Minute)
+		runs, err := b.Deliveries(t.Context(), store.Filter{Status: waybill.Running})
+		if err != nil || len(runs) != 1 {
+			t.Fatal(runs, err)
+		}
+		time.Sleep(20 * time.Minute)
+		b.fireKey("acme", 1) // the status only lists runs if it has counted some
+		time.Sleep(5 * time.Second)
+
+		report, err := ops.Status(t.Context(), staleRuns{b.Store, runs}, nil)
+		d, showErr := ops.Delivery(t.Context(), staleRuns{b.Store, runs}, 1, false)
+		if err := errors.Join(err, showErr); err != nil {
+			t.Fatal(err)
+		}
+		lacks(t, strings.Join(report.Warnings, "\n"), "--drain")
+		lacks(t, d.Text, "--drain")
+	})
+}

@@ -52,9 +52,9 @@ func WasDeferred(attempt store.Attempt) bool { return attempt.Outcome == "deferr
 
 func (s *State) readDetails(ctx context.Context, st store.Store) error {
 	for _, r := range s.Receivers {
+		s.warnOfStops(r)
 		for _, step := range []func(context.Context, store.Store, *Receiver) error{
 			s.readDeferrals, s.readFailingSince, s.readEndpoints, s.readNewest, s.readProgress, s.readOverdueKeys,
-			s.warnOfStops,
 		} {
 			if err := step(ctx, st, r); err != nil {
 				return err
@@ -89,9 +89,7 @@ func (s *State) readFailingSince(ctx context.Context, st store.Store, r *Receive
 		return err
 	}
 	attempts, err := st.History(ctx, store.HistoryFilter{Delivery: rows[len(rows)-1].ID, Limit: PageSize})
-	hasFailed := func(row store.Delivery) bool {
-		return row.LastError != rows[len(rows)-1].LastError || !mayBeStopped(row)
-	}
+	hasFailed := func(row store.Delivery) bool { return !WasStopped(row) }
 	isFresh := len(attempts) == 0 || waybill.Status(attempts[0].Outcome).Settled() // or an operator has retried it
 	if isFresh && !slices.ContainsFunc(rows, hasFailed) {                          // a stop has only interrupted them
 		r.FailingSince = time.Time{}

@@ -63,18 +63,10 @@ func describe(now *read.Overview, d *Explained) (text, fix string) {
 	default:
 		text, fix = describeOwed(now, d)
 	}
-	if wasStopped(d) {
+	if read.WasStopped(d.Delivery) {
 		text += "; " + phrase.Stopped(d.Receiver)
 	}
 	return fmt.Sprintf("Not delivered to %s yet: %s", to, text), fix
-}
-
-func wasStopped(d *Explained) bool {
-	var last store.Attempt
-	if n := len(d.History); n > 0 {
-		last = d.History[n-1]
-	}
-	return read.WasStopped(d.Delivery, last)
 }
 
 // wasSettled reports whether the delivery had ended before and was owed again.
@@ -152,7 +144,7 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 		return "it is in the queue, waiting for a free worker", command.Running
 	case !d.AvailableAt.After(now.At):
 		return describeWait(now, d)
-	case wasStopped(d): // its receiver may still be running, so a retry mustn't skip this wait
+	case read.WasStopped(d.Delivery): // its receiver may still be running, so a retry mustn't skip this wait
 		return "it will start again at " + now.UTC(d.AvailableAt), ""
 	case len(d.History) > 0 && read.WasDeferred(d.History[len(d.History)-1]):
 		why = fmt.Sprintf("%s %s%s", describeDeferral(d.History[len(d.History)-1].DeferredAs), now.UTC(d.AvailableAt), lastError(d))
