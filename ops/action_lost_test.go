@@ -69,6 +69,26 @@ func TestARelayClaimsFreedRunsAtOnce(t *testing.T) {
 	})
 }
 
+func TestRetryOfLostRunsOnlyEndsTheWaitsAfterACrash(t *testing.T) {
+	onEachStore(t, func(b *storeBundle) {
+		receiver := *b.reg.Receiver("crm")
+		receiver.Key, receiver.Flow = "api", &waybill.Flow{
+			Ordered: true, Key: waybill.KeyOf(func(any) string { return "acme" }), Limit: waybill.Limit{Concurrency: 2},
+		}
+		b.reg.Add(receiver)
+		ends := func(ack store.Ack) []int64 { return append(b.end("api", ack), b.end("api", ack)...) } // the first claim writes the rules
+		b.fire(2)
+		ends(store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "its worker died during its last run"})
+		b.end("crm", store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "connection refused"})
+
+		b.retries(0, store.Filter{Error: "refused"}, ops.Action{Lost: true})
+		b.retries(1, store.Filter{}, ops.Action{Lost: true, DryRun: true})
+		b.retries(1, store.Filter{}, ops.Action{Lost: true})
+		b.retries(0, store.Filter{}, ops.Action{Lost: true, DryRun: true})
+		equal(b, "runs of the ordered key, and of those in a backoff", []int{len(ends(succeeded)), len(b.end("crm", succeeded))}, []int{2, 0})
+	})
+}
+
 func TestARelayClaimsAKeyAfterItsDeferralHasBeenEnded(t *testing.T) {
 	onEachStore(t, func(b *storeBundle) {
 		receiver := *b.reg.Receiver("crm")

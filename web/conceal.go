@@ -19,8 +19,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
+	"github.com/waybill-go/waybill/internal/feature/killed"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/secrets"
@@ -157,7 +159,7 @@ func (c *concealed) replace(text *string, shown string) {
 
 func withoutCopies(text string, event *waybill.Event) string {
 	// Package ops finds problems by these phrases.
-	for _, phrase := range []string{store.NotRun, stored.EndpointError, stored.Unreceived} {
+	for _, phrase := range []string{store.NotRun, stored.EndpointError, stored.Unreceived, read.StoppedError, killed.AsideError} {
 		if before, after, found := strings.Cut(text, phrase); found {
 			return withoutCopies(before, event) + phrase + withoutCopies(after, event)
 		}

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/killed"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
@@ -19,6 +22,7 @@ var lostRunsKind = definition{
 	Kind: LostRuns,
 	Meaning: "A worker has stopped sending heartbeats, and the deliveries that it was running are waiting for their " +
 		"leases to expire.",
+	Reads: asideRuns,
 	Unless: func(v Verdict, _ Finding) bool { // a crashing worker would only lose them again
 		return v.has(Crashing) || v.has(WritesRefused)
 	},
@@ -27,6 +31,24 @@ var lostRunsKind = definition{
 		retryLost),
 	Buttons: lostButtons,
 }
+
+// asideRuns has each receiver's lost runs that are waiting out their leases as pending rows.
+var asideRuns = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (map[string][]store.Delivery, error) {
+	found := map[string][]store.Delivery{}
+	for _, r := range read.Where(s.Receivers, func(r *read.Receiver) bool { return len(s.Lost) > 0 && r.Flow != nil && r.Retrying > 0 }) {
+		rows, err := st.Deliveries(ctx, store.Filter{Receiver: r.Key, State: stored.Retrying, Error: killed.AsideError})
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range rows {
+			if i := slices.IndexFunc(s.Lost, func(p store.Process) bool { return p.ID == d.ClaimedBy }); i >= 0 && killed.IsAside(d) {
+				d.TakenAt, d.LeaseEndsAt = s.Lost[i].SeenAt, d.AvailableAt
+				found[r.Key] = append(found[r.Key], d)
+			}
+		}
+	}
+	return found, nil
+})
 
 // lostRuns finds the runs that a killed worker has left. They start again when their leases end. After that they
 // only wait for a relay, like other deliveries. During a pause they would not start anyway.
@@ -37,7 +59,7 @@ func lostRuns(s *read.State, open []*read.Receiver) (found []Finding) {
 		var ids, workers, explains []string
 		var since, restart time.Time
 		isPaused := r.IsPausedByOperator() || r.IsPausedFor(store.Quarantined)
-		for _, run := range slices.Backward(r.LostRuns) {
+		for _, run := range slices.Backward(slices.Concat(r.LostRuns, asideRuns.In(s)[r.Key])) {
 			if run.LeaseEndsAt.After(s.At) && !isPaused && !r.IsPausedKey(run.Target) {
 				ids, workers = append(ids, fmt.Sprint(run.ID)), append(workers, phrase.ProcessName(run.ClaimedBy))
 				since, restart = clock.EarliestSet(since, run.TakenAt), clock.Latest(restart, run.LeaseEndsAt)

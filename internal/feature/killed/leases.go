@@ -19,13 +19,11 @@ import (
 // innocent deliveries beside the cause within a minute.
 const earlyRuns = 2
 
-const asideError = "its worker died during its last run"
+// AsideError is the last error of a delivery that is set aside.
+const AsideError = "its worker died during its last run"
 
 // IsAside reports whether a delivery is sitting out its lease as a pending row, because it may have crashed its worker.
-func IsAside(d store.Delivery) bool { return d.Status == waybill.Pending && WasAside(d) }
-
-// WasAside is also true during the next run of such a delivery.
-func WasAside(d store.Delivery) bool { return d.LastError == asideError }
+func IsAside(d store.Delivery) bool { return d.Status == waybill.Pending && d.LastError == AsideError }
 
 // endLeasesOf makes relays of every release claim the rows of a dead process as expired.
 //
@@ -92,7 +90,7 @@ func (w *Watcher) wasInDoubt(ctx context.Context, d store.Delivery) bool {
 func (w *Watcher) setAside(ctx context.Context, claim waybill.Message) error {
 	db := port.Of(w.store).Tables()
 	err := db.Write(ctx, sqldb.Exec(feature.SQL(db).setAside, named.Args{
-		"id": claim.DeliveryID, "claimed_at": claim.ClaimedAt, "error": asideError,
+		"id": claim.DeliveryID, "claimed_at": claim.ClaimedAt, "error": AsideError,
 	}))
 	if err == nil {
 		_, err = w.store.Extend(ctx, claim, 0) // this only finds a cancelled run

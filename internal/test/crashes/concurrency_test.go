@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 func TestADeadRunDoesNotKeepOthersWaiting(t *testing.T) {
@@ -51,6 +52,31 @@ func TestTheStatusNamesASuspectThatIsSetAside(t *testing.T) {
 			// A cancel is only advised if the crashed workers have finished other videos.
 			if !strings.Contains(text, evidence) || (before > 0 && !strings.Contains(text, fmt.Sprint("bridge cancel ", before+1))) {
 				b.Errorf("the problems are %s", text)
+			}
+		})
+	}
+}
+
+func TestRetryOfLostRunsFreesASuspectThatIsSetAside(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]options{"a concurrency": {oneVideo: true, sqlite: true}, "OnMany": {inCalls: true, sqlite: true}} {
+		scenario(t, name, o, func(b *testBundle) {
+			b.fire(1, poison)
+			b.start(1)
+			b.pass(time.Minute)
+			b.rollBack()
+			b.pass(80 * time.Second)
+			report, err := ops.Status(b.ctx, b.store, nil)
+			b.check(err)
+			if text := fmt.Sprintf("%+v", report.Problems); !strings.Contains(text, "bridge retry --lost --receiver video") {
+				b.Errorf("the problems are %s", text)
+			}
+			if n, err := ops.Retry(b.ctx, b.store, store.Filter{Receiver: "video"}, ops.Action{Lost: true}); n != 1 || err != nil {
+				b.Errorf("retried %d, want 1: %v", n, err)
+			}
+			b.pass(10 * time.Second)
+			if b.count(func(j *job) bool { return j.kills && j.done.IsZero() }) > 0 {
+				b.Error("the suspect hasn't run again")
 			}
 		})
 	}
