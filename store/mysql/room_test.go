@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -77,6 +78,12 @@ func (f *fleet) wantRunning(when string, least, most int) {
 	if n := int(f.running.Load()); n < least || n > most {
 		f.Fatalf("%s: %d runs on %d connections, want %d to %d runs", when, n, f.open(), least, most)
 	}
+}
+
+func (f *fleet) hintsAtConnections() bool {
+	report, err := ops.Status(f.ctx, f.store, nil)
+	f.must(err)
+	return strings.Contains(strings.Join(report.Hints, "\n"), "runs of report are waiting for MySQL connections")
 }
 
 // connect opens connections as the application, and fails the test if the server refuses one.
@@ -178,12 +185,16 @@ func TestEachLaneRunsOnACrowdedServer(t *testing.T) {
 		measured, err := ops.Measure(s.ctx, s.store, nil, "reports")
 		s.must(err)
 		s.equal("the planner knows that more slots won't help", measured.AtLimit, true)
+		s.equal("the status mentions the wait", f.hintsAtConnections(), true)
 
 		f.refuseOne()
 		time.Sleep(2 * time.Second)
 		w.set(func() { w.replace = [2]string{} })
 		time.Sleep(4 * time.Second)
 		f.wantRunning("once the server has room", 9, 9)
+		f.fireReports(90)
+		time.Sleep(80 * time.Second)
+		s.equal("the status mentions a wait for slots", f.hintsAtConnections(), false)
 	})
 }
 

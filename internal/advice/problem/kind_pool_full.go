@@ -90,3 +90,14 @@ func shortOfConnections(s *read.State, open []*read.Receiver) []Finding {
 		},
 	}}
 }
+
+// connectionHints explains a wait for connections that isn't a problem, because it is short or its backlog will soon be done.
+func (v Verdict) connectionHints(s *read.State) (hints []string) {
+	for _, r := range s.Receivers {
+		if s.IsShortOfConnections(r.Key) && r.Running+r.Waiting > 0 && v.Causes[r.Key].Kind != PoolFull {
+			hints = append(hints, "runs of "+r.Name+" are waiting for MySQL connections, although they count as running; raise "+
+				"MaxConns or --max-conns, or if you haven't set it, the server's max_connections or max_user_connections")
+		}
+	}
+	return hints
+}
