@@ -17,6 +17,9 @@ import (
 // and lock all due rows to sort them. So a search without locks finds candidates, and the claim locks them by id.
 
 func (d *database) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	if err := d.limitIdleTime(ctx); err != nil {
+		return nil, err
+	}
 	claimed, err := rows.Claims{Turns: d.turns, InTx: d.bound != nil, Log: d.logger}.Claim(claimer{d, ctx}, request)
 	if len(claimed) > 0 {
 		d.pools.quiet.Work()

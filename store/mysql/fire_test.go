@@ -236,6 +236,25 @@ func TestALateReceiverGetsTimeForItsRun(t *testing.T) {
 	})
 }
 
+// The relay's other transactions call the program's functions, which may take longer than a minute.
+func TestAFrozenRelayHoldsTheLocksOfAClaimForAMinute(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		s.fireNow(1, plain)
+		idleTime := func(claims bool) (idle int) {
+			s.must(port.Of(s.store).RelayTransaction(s.ctx, func(ctx context.Context, tx any, in store.Store) (err error) {
+				if claims {
+					receiver := s.store.Info().Registry.Receivers("")[0].Key
+					_, err = in.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{receiver}, Limit: 1, Lease: time.Hour})
+				}
+				return errors.Join(err, tx.(*sql.Tx).QueryRow(`SELECT @wait_timeout`).Scan(&idle))
+			}))
+			return idle
+		}
+		s.equal("wait_timeout", []int{idleTime(false), idleTime(true), idleTime(false)}, []int{300, 60, 300})
+	})
+}
+
 // deadlock makes the server roll tx back.
 func (s *shop) deadlock(tx *sql.Tx) {
 	s.Helper()

@@ -94,7 +94,7 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 		return fmt.Sprintf(ownSettingsSQL, seconds(timeout), seconds(idle), seconds(long))
 	}
 	p.forSteps <- limit - 1
-	p.steps = open(connector{ownConns, p, forSteps, settings(max(long, 2*idleTime))}, limit-1)
+	p.steps = open(connector{ownConns, p, forSteps, settings(p.longestIdleStep())}, limit-1)
 	p.reserve = open(connector{ownConns, p, asReserve, settings(maxSetting)}, 1)
 	p.transactions = open(connector{programsConns, p, forTransactions, ""}, limit-2-max(2, limit/4))
 	if p.runs = p.transactions; maxConns == 0 { // workers limit these: see RoomForRuns
@@ -104,6 +104,8 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 	p.waiting = make(chan struct{}, p.transactions.Stats().MaxOpenConnections/2)
 	return p, nil
 }
+
+func (p *pools) longestIdleStep() time.Duration { return max(rows.LongTimeout(p.timeout), 2*idleTime) }
 
 // seconds rounds up, because settings have whole seconds.
 func seconds(length time.Duration) int64 { return int64(math.Ceil(min(length, maxSetting).Seconds())) }

@@ -289,3 +289,15 @@ func (d *database) restoreLockWaits(ctx context.Context) {
 		_ = d.control(ctx, `SET innodb_lock_wait_timeout = @waybill_lock_wait`)
 	}
 }
+
+// limitIdleTime gives a transaction that claims the wait_timeout of any other claim. Otherwise a frozen relay would lock
+// its lane's keys for as long as a receiver's transaction may be idle. The next transaction restores the setting.
+func (d *database) limitIdleTime(ctx context.Context) error {
+	if d.bound == nil || d.bound.programs {
+		return nil
+	}
+	if c := connOf(d.bound.conn); c != nil {
+		c.idleTx = 0
+	}
+	return d.control(ctx, fmt.Sprint(`SET wait_timeout = `, seconds(d.pools.longestIdleStep())))
+}
