@@ -31,11 +31,20 @@ type Options struct {
 	Keyed, Ordered bool // order implies keys
 	Limit          waybill.Limit
 	GiveUpAfter    time.Duration
+	Backoff        waybill.Backoff
 
 	// These need 0.10.0.
 	ExpiresAfter time.Duration
-	MaxEvents    int  // if this is set, the receiver uses OnMany
-	Except       bool // a call says which of its events have failed, instead of returning the first error
+	MaxEvents    int   // if this is set, the receiver uses OnMany
+	Except       bool  // a call says which of its events have failed, instead of returning the first error
+	Quota        Quota // of the destination that OnMany calls
+}
+
+// A Quota is a destination's rate limit. After accepting this many calls, it refuses all others for a while. That time
+// only begins with the first refusal, so a slow machine reaches the limit just as a fast one does.
+type Quota struct {
+	Calls      int // 0 means no limit
+	RefusesFor time.Duration
 }
 
 // A Job is an event with one delivery.
@@ -99,7 +108,7 @@ type Report struct {
 	Outcomes map[int64]Outcome // the answer to List, by event
 	History  []store.Attempt   // the answer to Inspect, newest first
 	Pauses   []store.Pause     // the same
-	Run      Run               // with Started
+	Run      Run               // with Started and Admitted
 	Hook     string            // with Hooked: the hook's name and arguments
 }
 
@@ -120,6 +129,8 @@ const (
 	Unblocked    Kind = "unblocked"
 	ContextEnded Kind = "context ended" // of a blocked run
 	Hooked       Kind = "hooked"        // the worker has called a hook
+	Admitted     Kind = "admitted"      // a call is within the quota
+	Refused      Kind = "refused"       // a call exceeds it
 	Stopped      Kind = "stopped"       // Waybill's Run has returned
 )
 

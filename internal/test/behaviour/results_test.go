@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -30,6 +31,10 @@ var since10 = []specialCase{
 	{"mysql", "postgres sqlite", scenario{
 		name: "expiry/many", play: expiry, troubled: Options{ExpiresAfter: expiresAfter, MaxEvents: 8, Keyed: true},
 	}},
+	{"sqlite", "postgres mysql", scenario{name: "rate-limit/many", play: rateLimit, troubled: Options{
+		MaxEvents: 32, Quota: Quota{Calls: 3, RefusesFor: pause},
+		Backoff: waybill.Backoff{Base: pause * 3 / 2}, // outlasts the refusals, whatever its jitter
+	}}},
 	{"sqlite", "postgres mysql", scenario{name: "long-defer/defaults", play: longDefer}},
 	{"mysql", "postgres sqlite", scenario{name: "long-defer/keys", play: longDefer, troubled: Options{Keyed: true}}},
 	{"postgres", "mysql sqlite", scenario{
@@ -137,6 +142,23 @@ func badEvent(s *side) {
 	s.awaitFinished(events)
 	s.watch(glance)
 	s.noteDetails()
+}
+
+// rateLimit has a backlog that would fit into two of its destination's quotas, and gives it three. That is enough if each
+// refusal is followed by the declared backoff, but not if the calls keep getting smaller in the meantime.
+func rateLimit(s *side) {
+	quota := s.options.Quota.Calls
+	jobs := s.fire(times(2*quota*s.options.MaxEvents, Job{Name: "bulk"})...)
+	for _, event := range jobs[1:] {
+		delete(s.jobs, event) // chance decides how often each of them is refused, so only the totals are facts
+	}
+	s.await("the jobs finish or use three quotas", func() bool { return s.count(Admitted) >= 3*quota || s.finished(jobs)() })
+	calls, delivered := min(s.count(Admitted), 3*quota), 0
+	for _, r := range s.reports[Admitted][:calls] {
+		delivered += len(r.Run.Call)
+	}
+	s.t.Logf("%d calls delivered %d of %d jobs, and %d were refused", calls, delivered, len(jobs), s.count(Refused))
+	s.note("three quotas cleared the backlog", delivered == len(jobs))
 }
 
 // except has one call in which each event ends differently.

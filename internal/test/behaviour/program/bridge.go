@@ -26,7 +26,7 @@ func declare[T troubledJob | healthyJob](name string, config behaviour.Config, r
 	o := config.Receivers[name]
 	options := waybill.Options{
 		Lane: name, MaxAttempts: o.MaxAttempts, Timeout: o.Timeout, Lease: o.Lease, Flow: flowOf(o), OnFailure: failureEvent,
-		GiveUpAfter: o.GiveUpAfter,
+		GiveUpAfter: o.GiveUpAfter, Backoff: o.Backoff,
 	}
 	if o.ExpiresAfter > 0 {
 		newer.expire(&options, o.ExpiresAfter)

@@ -36,6 +36,7 @@ func (api10) newServer(outbox *waybillasynq.Outbox, redis asynq.RedisConnOpt, co
 
 func (api10) onMany(reg *waybill.Registry, name string, options waybill.Options, o behaviour.Options, r *receiver) {
 	options.MaxEvents = o.MaxEvents
+	dest := &destination{quota: o.Quota}
 	waybill.OnMany(reg, name, func(ctx context.Context, jobs []troubledJob) error {
 		deliveries := waybill.DeliveriesFrom(ctx)
 		var call []int64
@@ -44,6 +45,9 @@ func (api10) onMany(reg *waybill.Registry, name string, options waybill.Options,
 		}
 		for _, d := range deliveries {
 			reportStart(d, call)
+		}
+		if err := dest.admit(call); err != nil {
+			return err
 		}
 		var first error
 		failed := map[int]error{}
