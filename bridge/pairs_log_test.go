@@ -16,6 +16,7 @@ type siteLog struct {
 type firedEvent struct {
 	key        string
 	bad, seen  bool
+	inBurst    bool
 	at, doneAt time.Duration // doneAt is zero until the event has succeeded
 }
 
@@ -66,6 +67,17 @@ func (all firedEvents) slowest() (took time.Duration) {
 		took = max(took, e.doneAt-e.at)
 	}
 	return took
+}
+
+// waitsAfter returns how long each event took to succeed, without counting any time before start.
+func (all firedEvents) waitsAfter(start time.Duration) []time.Duration {
+	waits := slices.Repeat([]time.Duration{forever}, len(all))
+	for i, e := range all {
+		if e.doneAt > 0 {
+			waits[i] = e.doneAt - max(e.at, start)
+		}
+	}
+	return waits
 }
 
 // doneBy counts the events that had succeeded at a time.

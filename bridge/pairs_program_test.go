@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"math"
 	"strings"
 	"time"
 
@@ -109,6 +110,8 @@ type traffic struct {
 	every     time.Duration // the events of this time are fired together
 	// spare is how many more events a second one key could get without overloading the program.
 	spare float64
+	// quota is a number of calls in each quotaWindow that is enough for this traffic, but that a backlog exceeds.
+	quota int
 }
 
 const waveEvery = 40 * time.Second
@@ -138,6 +141,8 @@ func (p program) halfCapacity() traffic {
 	if byRate := p.limit.Rate * float64(events) / float64(calls) / 2; byRate > 0 && byRate < load.perSecond {
 		load = traffic{perSecond: byRate, every: waveEvery} // in waves, or no event would ever wait for the rate
 	}
+	const headroom = 1.5
+	load.quota = int(math.Ceil(headroom * load.perSecond / float64(events) * quotaWindow.Seconds()))
 	load.spare = load.perSecond
 	if p.runsKeysSerially() {
 		load.spare /= float64(p.keys)

@@ -26,6 +26,7 @@ import (
 // keeps what it has learned when the worker stops.
 type site struct {
 	pairCase
+	quota int
 
 	t       *testing.T
 	ctx     context.Context
@@ -38,6 +39,7 @@ type site struct {
 	mu        sync.Mutex
 	processes []*siteProcess
 	log       siteLog
+	requests  map[int]int // by the number of their quotaWindow
 }
 
 const firstKey = "key0"
@@ -49,6 +51,7 @@ func simulate(t *testing.T, c pairCase, load traffic) (log siteLog) {
 		ctx, stop := context.WithCancel(t.Context())
 		s := &site{
 			pairCase: c, t: t, ctx: ctx, path: filepath.Join(t.TempDir(), "site.db"), queue: newSharedQueue(),
+			quota: load.quota, requests: map[int]int{},
 			began: time.Now().Add(5 * time.Second), // by then, the relay has subscribed
 		}
 		defer s.running.Wait()
@@ -161,10 +164,10 @@ func (s *site) fireSteadily(load traffic) {
 func (s *site) causeTrouble(load traffic) {
 	tr := s.trouble
 	s.sleepUntil(tr.during().from)
-	if tr.burst {
-		events := make([]*firedEvent, int(load.spare*tr.lasts.Seconds()))
+	if tr.burst > 0 {
+		events := make([]*firedEvent, int(load.spare*tr.burst.Seconds()))
 		for i := range events {
-			events[i] = &firedEvent{key: firstKey}
+			events[i] = &firedEvent{key: firstKey, inBurst: true}
 		}
 		s.fire(events...)
 	}
@@ -209,11 +212,14 @@ func (s *site) receive(ctx context.Context, jobs []job) (err error) {
 	}()
 
 	tr := s.trouble
-	isAffected := func(e *firedEvent) bool { return e.bad || tr.badEvents == 0 }
+	isAffected := func(e *firedEvent) bool { return e.bad || (tr.badEvents == 0 && !tr.limitsRate) }
 	if tr.answer != nil && tr.during().contains(start) && slices.ContainsFunc(events, isAffected) {
 		return tr.answer(ctx)
 	}
 	ready, snoozed := s.snoozeNew(events)
+	if len(ready) > 0 && tr.limitsRate && tr.during().contains(start) && s.exceedsQuota(start) {
+		return tr.answer(ctx)
+	}
 	if len(ready) > 0 && !clock.Sleep(ctx, s.callTime(len(ready))) {
 		return ctx.Err()
 	}
@@ -231,6 +237,15 @@ func (s *site) receive(ctx context.Context, jobs []job) (err error) {
 		return waybill.Except(snoozed)
 	}
 	return snoozed[0]
+}
+
+// exceedsQuota counts a request to the destination, and reports whether it is one too many.
+func (s *site) exceedsQuota(at time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	window := int((at - s.trouble.during().from) / quotaWindow)
+	s.requests[window]++
+	return s.requests[window] > s.quota
 }
 
 // snoozeNew snoozes the events that the receiver sees for the first time, if the program does that.

@@ -1,9 +1,7 @@
 package bridge_test
 
 import (
-	"errors"
 	"flag"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -48,13 +46,13 @@ func TestPairs(t *testing.T) {
 		for _, second := range programOptions[i+1:] {
 			name, p := programWith(first, second)
 			if selected := selectTroubles(name); p.canBeDeclared() && len(selected) > 0 {
-				t.Run(name, func(t *testing.T) { checkPair(t, p.avoidKnownFault(), selected) })
+				t.Run(name, func(t *testing.T) { checkPair(t, name, p, selected) })
 			}
 		}
 	}
 }
 
-func checkPair(t *testing.T, p program, selected []trouble) {
+func checkPair(t *testing.T, name string, p program, selected []trouble) {
 	t.Parallel()
 	load, control := p.halfCapacity(), pairCase{p, noTrouble}
 	events := simulate(t, control, load).firedIn(period{0, control.afterwards().to})
@@ -65,9 +63,7 @@ func checkPair(t *testing.T, p program, selected []trouble) {
 		t.Run(tr.name, func(t *testing.T) {
 			c := pairCase{p, tr}
 			r := pairResult{c, simulate(t, c, load), events.slowest()}
-			if err := errors.Join(sparedEventsKeepUp(r), backlogIsCleared(r), newWorkSucceedsAsUsual(r)); err != nil {
-				t.Errorf("%s:\n%v", t.Name(), err)
-			}
+			judgeCase(t, name+"/"+tr.name, sparedEventsKeepUp(r), quotaIsUsedWell(r), backlogIsCleared(r), newWorkSucceedsAsUsual(r))
 		})
 	}
 }
@@ -79,35 +75,40 @@ type pairResult struct {
 }
 
 // During the trouble, good events that don't depend on it keep up.
-func sparedEventsKeepUp(r pairResult) error {
-	return r.wantOnTime(during, r.firedIn(period{0, r.trouble.during().to}).where(r.spares), leeway)
+func sparedEventsKeepUp(r pairResult) finding {
+	spared := r.firedIn(period{0, r.trouble.during().to}).where(r.spares)
+	return finding{during, spared.waitsAfter(0), r.usual + leeway + r.splitTime()}
 }
 
-// The events that the trouble has held up succeed as soon as the capacity and the declared waits allow.
-func backlogIsCleared(r pairResult) error {
-	excused, end := r.excused(backlog), r.trouble.during().to
-	events, deadline := r.firedIn(period{0, end}), r.afterwards().from+excused.delay
-	if left := len(events) - events.doneBy(deadline); left > excused.events {
-		return fmt.Errorf("%s: %d of %d good events are left %s after the trouble", backlog, left, len(events), deadline-end)
+// A destination that limits its rate still gets as many events as the steady traffic brings. This only counts them,
+// because chance decides which ones are refused.
+func quotaIsUsedWell(r pairResult) finding {
+	if !r.trouble.limitsRate {
+		return finding{promise: throughput}
 	}
-	return nil
+	end := r.trouble.during().to
+	steady := r.firedIn(period{0, end}).where(func(e *firedEvent) bool { return !e.inBurst })
+	done, behind := r.events.doneBy(end), time.Duration(0)
+	if done < len(steady) {
+		behind = end - steady[done].at
+	}
+	return finding{throughput, []time.Duration{behind}, r.usual + r.trouble.wait + leeway}
+}
+
+// The events that the trouble has held up succeed as soon as the capacity and the declared waits allow. One may only
+// expire if its time is up before the program could have run it.
+func backlogIsCleared(r pairResult) finding {
+	end := r.trouble.during().to
+	fired := period{0, end}
+	if r.expiresAfter > 0 {
+		fired.from = end + r.trouble.wait + r.resizeTime() + r.usual + noise - r.expiresAfter
+	}
+	return finding{backlog, r.firedIn(fired).waitsAfter(end), r.afterwards().from - end}
 }
 
 // After that, new events succeed as they do in the control.
-func newWorkSucceedsAsUsual(r pairResult) error {
-	return r.wantOnTime(afterwards, r.firedIn(r.afterwards()), noise)
-}
-
-func (r pairResult) wantOnTime(promise pairPromise, events firedEvents, extra time.Duration) error {
-	excused := r.excused(promise)
-	limit := r.usual + extra + excused.delay
-	if late := events.slowerThan(limit); late > excused.events {
-		const text = "%s: %d of %d good events took over %.0fs (%d never succeeded, and the slowest of the others took %.0fs), " +
-			"but in the control none took over %.1fs"
-		return fmt.Errorf(text, promise, late, len(events), limit.Seconds(),
-			events.slowerThan(forever), events.slowest().Seconds(), r.usual.Seconds())
-	}
-	return nil
+func newWorkSucceedsAsUsual(r pairResult) finding {
+	return finding{afterwards, r.firedIn(r.afterwards()).waitsAfter(0), r.usual + noise}
 }
 
 // TestOnManyIsNoWorseThanOn gives a program the same traffic and the same trouble before and after a change to OnMany.
@@ -123,21 +124,22 @@ func TestOnManyIsNoWorseThanOn(t *testing.T) {
 			continue
 		}
 		for _, tr := range selectTroubles(name) {
-			t.Run(name+"/"+tr.name, func(t *testing.T) { compareWithOn(t, pairCase{before, tr}, pairCase{after, tr}) })
+			t.Run(name+"/"+tr.name, func(t *testing.T) { compareWithOn(t, name, pairCase{before, tr}, pairCase{after, tr}) })
 		}
 	}
 }
 
 // However many good events On has finished at any time, OnMany has finished as many soon afterwards.
-func compareWithOn(t *testing.T, before, after pairCase) {
+func compareWithOn(t *testing.T, name string, before, after pairCase) {
 	t.Parallel()
 	// Earlier events are left out, because it is chance which of them finish just before the trouble.
 	load, fired := before.halfCapacity(), period{warmUp + time.Second, before.afterwards().to}
 	on, many := simulate(t, before, load).firedIn(fired), simulate(t, after, load).firedIn(fired)
-	excused := after.excused(noWorse)
-	for at, lag := fired.from, leeway+excused.delay; at+lag <= fired.to; at += time.Second {
-		if want, got := on.doneBy(at), many.doneBy(at+lag); want-got > excused.events {
-			t.Fatalf("%s: On had finished %d good events after %s, but OnMany only %d after %s", t.Name(), want, at, got, at+lag)
+	var lag time.Duration
+	for at := fired.from; at <= fired.to; at += time.Second {
+		for at+lag <= fired.to && many.doneBy(at+lag) < on.doneBy(at) {
+			lag += time.Second
 		}
 	}
+	judgeCase(t, name+"/"+after.trouble.name, finding{noWorse, []time.Duration{lag}, leeway + after.splitTime()})
 }

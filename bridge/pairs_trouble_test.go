@@ -20,24 +20,28 @@ type trouble struct {
 	// answer replaces the receiver for each call with an affected event.
 	answer func(context.Context) error
 
-	burst       bool // the first key gets as many events at once as the program can clear in the trouble's time
+	// limitsRate only gives that answer to the calls that exceed the destination's quota.
+	limitsRate bool
+
+	burst       time.Duration // the first key gets as many events at once as the program can clear in this time
 	stopsWorker bool
 }
 
 const (
 	longestBackoff = pairBackoff * 12 / 10 // with its jitter
 	resumeTime     = 10 * time.Second      // after Unavailable, as docs/failures.md promises
-	hangingEvents  = 2
+	quotaWindow    = pairBackoff           // a destination that limits its rate renews its quota this often
 )
 
 var troubles = []trouble{
 	{name: "failing", lasts: 30 * time.Second, wait: longestBackoff, badEvents: 3, answer: answerError},
-	{name: "hanging", lasts: 30 * time.Second, wait: pairTimeout + longestBackoff, badEvents: hangingEvents, answer: answerNever},
+	{name: "hanging", lasts: 30 * time.Second, wait: pairTimeout + longestBackoff, badEvents: 2, answer: answerNever},
 	{name: "crashing", lasts: 40 * time.Second, wait: pairLease, badEvents: 1, answer: answerWithCrash},
 	{name: "false-outage", lasts: 30 * time.Second, wait: resumeTime, badEvents: 3, answer: answerUnavailable},
-	{name: "burst", lasts: 40 * time.Second, burst: true},
+	{name: "burst", lasts: 40 * time.Second, burst: 40 * time.Second},
 	{name: "outage", lasts: 10 * time.Second, wait: resumeTime, answer: answerUnavailable},
 	{name: "plain-outage", lasts: 30 * time.Second, wait: longestBackoff, answer: answerError},
+	{name: "rate-limit", lasts: 90 * time.Second, wait: longestBackoff, limitsRate: true, burst: quotaWindow, answer: answerError},
 	{name: "stop", lasts: pairExpiry + 10*time.Second, stopsWorker: true},
 	{name: "restart", lasts: pairExpiry - 10*time.Second, stopsWorker: true},
 }
@@ -86,12 +90,24 @@ func (c pairCase) afterwards() period {
 	return period{from, from + watchTime}
 }
 
+// splitTime is what OnMany gets on top of the leeway, because the error of a whole call doesn't say which event is bad.
+// Together they have to be shorter than the trouble, or a key that stands still throughout would pass.
+func (c pairCase) splitTime() time.Duration {
+	switch name := c.trouble.name; {
+	case c.many && c.limit.Rate == 0 && (name == "failing" || name == "false-outage"):
+		return 8 * runTime // four halvings of two calls each
+	case c.many && name == "plain-outage":
+		return 10 * runTime // for the events that were tried alone, and need a call of their own afterwards
+	}
+	return 0
+}
+
 // spares reports whether a good event doesn't depend on the trouble.
 func (c pairCase) spares(e *firedEvent) bool {
 	switch {
 	case c.trouble.badEvents > 0:
 		return !c.ordered || e.key != firstKey
-	case c.trouble.burst:
+	case c.trouble.burst > 0 && !c.trouble.limitsRate:
 		return e.key != firstKey
 	}
 	return false

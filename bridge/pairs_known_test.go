@@ -1,0 +1,53 @@
+package bridge_test
+
+import "time"
+
+// A knownFailure is a promise that Waybill doesn't keep yet. Cases are regular expressions for whole names, such as
+// "OnMany,rate/failing". In the comparison with On, a name only has the other option, as in "rate/failing".
+type knownFailure struct {
+	reason  string
+	promise pairPromise
+	// always has the cases that fail whatever the jitter. If one of them passes, the test fails until you remove it.
+	always string
+	// sometimes has cases with the same fault that may pass by luck. They can't stay once always is empty.
+	sometimes string
+
+	// So that the fault can't get worse unnoticed, only this many stragglers may miss the limit by more than atMost.
+	stragglers int
+	atMost     time.Duration
+}
+
+// knownFailures never add up: only the first one that matches a case applies.
+var knownFailures = []knownFailure{{
+	reason:  "a key of OnMany stands still for each call that hangs, until the bad event is alone",
+	promise: during, always: "OnMany,(rate|concurrency|expiry|once|subscriber|quarantine)/hanging", sometimes: "OnMany,(keys|snooze)/hanging",
+	atMost: 48 * time.Second,
+}, {
+	reason:  "the oldest events expire while a key of OnMany waits for its calls to stop crashing",
+	promise: during, always: "OnMany,expiry/crashing",
+	atMost: 36 * time.Second, stragglers: 50,
+}, {
+	reason:  "a key of OnMany stands still for each call that crashes, until the bad event is alone",
+	promise: during, always: "OnMany,(rate|concurrency|once|subscriber)/crashing", sometimes: "OnMany,(keys|snooze|quarantine)/crashing",
+	atMost: 36 * time.Second, stragglers: pairSlots,
+}, {
+	reason:  "while a call of OnMany hangs or crashes, On would use its other slots",
+	promise: noWorse, always: "plain/crashing", sometimes: ".*/(hanging|crashing)",
+	atMost: 36 * time.Second,
+}, {
+	reason:  "the calls that isolate a bad event use up a low rate",
+	promise: during, always: "OnMany,rate/failing",
+	atMost: 24 * time.Second,
+}, {
+	reason:  "with a low rate, a call that returns Unavailable is only split when it runs again",
+	promise: during, always: "OnMany,rate/false-outage",
+	atMost: time.Minute,
+}, {
+	reason:  "runs that die twice with a crashing one wait for their leases, and so do their ordered keys",
+	promise: during, always: "order,keys/crashing",
+	atMost: 81 * time.Second, stragglers: pairSlots,
+}, {
+	reason:  "runs that die twice with a crashing one wait for their leases",
+	promise: during, always: "snooze,subscriber/crashing", sometimes: ".*/crashing",
+	stragglers: pairSlots,
+}}
