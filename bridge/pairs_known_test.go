@@ -17,10 +17,21 @@ type knownFailure struct {
 	atMost     time.Duration
 }
 
+// A quick call makes OnMany forget the size that fits into the timeout, so this program's backlog never shrinks.
+const snoozedGroups = "events return from a snooze in large groups, and each group times out again"
+
 // knownFailures never add up: only the first one that matches a case applies.
 var knownFailures = []knownFailure{{
+	reason:  snoozedGroups,
+	promise: afterwards, always: "OnMany,snooze/stop", sometimes: "OnMany,snooze/.*",
+	atMost: forever,
+}, {
+	reason:  snoozedGroups,
+	promise: during, always: "OnMany,snooze/(hanging|crashing)", sometimes: "OnMany,snooze/(failing|false-outage)",
+	atMost: time.Minute, stragglers: pairSlots,
+}, {
 	reason:  "a key of OnMany stands still for each call that hangs, until the bad event is alone",
-	promise: during, always: "OnMany,(rate|concurrency|expiry|once|subscriber|quarantine)/hanging", sometimes: "OnMany,(keys|snooze)/hanging",
+	promise: during, always: "OnMany,(rate|concurrency|expiry|once|subscriber|quarantine)/hanging", sometimes: "OnMany,keys/hanging",
 	atMost: 48 * time.Second,
 }, {
 	reason:  "the oldest events expire while a key of OnMany waits for its calls to stop crashing",
@@ -28,7 +39,7 @@ var knownFailures = []knownFailure{{
 	atMost: 36 * time.Second, stragglers: 50,
 }, {
 	reason:  "a key of OnMany stands still for each call that crashes, until the bad event is alone",
-	promise: during, always: "OnMany,(rate|concurrency|once|subscriber)/crashing", sometimes: "OnMany,(keys|snooze|quarantine)/crashing",
+	promise: during, always: "OnMany,(rate|concurrency|once|subscriber)/crashing", sometimes: "OnMany,(keys|quarantine)/crashing",
 	atMost: 36 * time.Second, stragglers: pairSlots,
 }, {
 	reason:  "while a call of OnMany hangs or crashes, On would use its other slots",

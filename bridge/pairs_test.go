@@ -19,12 +19,13 @@ import (
 
 var showCalls = flag.Bool("calls", false, "log each call of the receiver in TestPairs and TestOnManyIsNoWorseThanOn")
 
-// sampledCases are those that run outside the soak. Release 0.10.0 fails each of them.
+// sampledCases are those that run outside the soak. Release 0.10.0 or 0.11.0 fails each of them.
 var sampledCases = []string{
 	"OnMany,once/failing",      // each halving of a call waited for a backoff
 	"OnMany,once/burst",        // calls kept growing back to a size that times out
 	"OnMany,once/false-outage", // one event held up its whole call
 	"OnMany,once/crashing",     // a dead worker's call kept its key for a whole lease
+	"OnMany,once/rate-limit",   // refusals made the calls too small to keep up
 	"OnMany,expiry/stop",       // expired events were cancelled more slowly than new ones arrived
 	"rate,expiry/restart",      // the relay never forgot one long wait in the queue
 	"rate,snooze/outage",       // a rate made the probes rare
