@@ -19,7 +19,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/feature/killed"
@@ -159,7 +158,7 @@ func (c *concealed) replace(text *string, shown string) {
 
 func withoutCopies(text string, event *waybill.Event) string {
 	// Package ops finds problems by these phrases.
-	for _, phrase := range []string{store.NotRun, stored.EndpointError, stored.Unreceived, read.StoppedError, killed.AsideError} {
+	for _, phrase := range []string{store.NotRun, stored.EndpointError, stored.Unreceived, stored.StoppedError, killed.AsideError} {
 		if before, after, found := strings.Cut(text, phrase); found {
 			return withoutCopies(before, event) + phrase + withoutCopies(after, event)
 		}

@@ -5,15 +5,13 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
-// StoppedError is what a worker leaves on the row of a run that its stop has interrupted. Rows hold it, so it can't change.
-const StoppedError = "its worker stopped, and the run didn't finish within --drain"
-
 // WasStopped reports whether a worker's stop has interrupted the previous run of an unfinished delivery. The history
 // can't show that, because it may have grown or been deleted since the row was read.
-func WasStopped(d store.Delivery) bool { return !d.Status.Settled() && d.LastError == StoppedError }
+func WasStopped(d store.Delivery) bool { return !d.Status.Settled() && d.LastError == stored.StoppedError }
 
 // warnOfStops finds old work that a stop has made start over. If it takes longer than the time between two deploys, it
 // never finishes, although it never fails either.

@@ -7,6 +7,7 @@
 //	column                  value                                  meaning
 //	batch.options           BatchFence among its "ordered"         relays of 0.8.0 must not end the batch
 //	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
+//	delivery.last_error     StoppedError                           a worker's stop has interrupted its last run
 //	delivery.receiver       begins with PlaceholderPrefix          the row is a placeholder for a subscriber
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
 //	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task or a ResumeRequest
@@ -63,6 +64,9 @@ const (
 	MessageTypeHeader = "type"
 	MessageIDHeader   = "message_id" // without it, the message's id is the idempotency key of its delivery
 )
+
+// StoppedError is the only trace of a run that its worker's stop has interrupted, because the history doesn't get it.
+const StoppedError = "its worker stopped, and the run didn't finish within --drain"
 
 // Forever is the Timeout and the GiveUpAfter of an Asynq Outbox's receiver, so that a task's own options are the
 // only limits. It is part of the digest of a process.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/store"
 )
@@ -14,8 +15,6 @@ const (
 	longestPause = 15 * time.Minute
 	// maxAnswer limits what the history has of a destination's answer, in bytes.
 	maxAnswer = 300
-	// stoppedError is only for people to read.
-	stoppedError = "its worker stopped, and the run didn't finish within --drain"
 )
 
 // judge turns the outcome of a run into writes. It doesn't do any I/O or wait, and whatever varies comes from its
@@ -119,7 +118,7 @@ func (o outcome) release(claim waybill.Message) *record.Write {
 	}
 	write := record.Release(claim, o.delay, reason)
 	if o.kind == stopped { // the history doesn't get this run, so nothing else would show it
-		write.Ran, write.Error = true, stoppedError
+		write.Ran, write.Error = true, stored.StoppedError
 	}
 	return write
 }
