@@ -30,6 +30,10 @@ var knownFailures = []knownFailure{{
 	promise: during, always: "OnMany,snooze/(hanging|crashing)", sometimes: "OnMany,snooze/(failing|false-outage)",
 	atMost: time.Minute, stragglers: pairSlots,
 }, {
+	reason:  snoozedGroups,
+	promise: throughput, always: "OnMany,snooze/rate-limit",
+	atMost: 45 * time.Second,
+}, {
 	reason:  "a key of OnMany stands still for each call that hangs, until the bad event is alone",
 	promise: during, always: "OnMany,(rate|concurrency|expiry|once|subscriber|quarantine)/hanging", sometimes: "OnMany,keys/hanging",
 	atMost: 48 * time.Second,
@@ -50,7 +54,7 @@ var knownFailures = []knownFailure{{
 	promise: during, always: "OnMany,rate/failing",
 	atMost: 24 * time.Second,
 }, {
-	reason:  "with a low rate, a call that returns Unavailable is only split when it runs again",
+	reason:  "the calls that isolate an event that returns Unavailable use up a low rate",
 	promise: during, always: "OnMany,rate/false-outage",
 	atMost: time.Minute,
 }, {

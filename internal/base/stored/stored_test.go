@@ -31,6 +31,7 @@ func TestGoldenValues(t *testing.T) {
 		{stored.DeleteHeader, "waybill:delete"},
 		{stored.KeepAtOnce, "1s"},
 		{stored.Deleting, "a prune is deleting the event"},
+		{stored.StoppedError, "its worker stopped, and the run didn't finish within --drain"},
 		{stored.ActionEvent, "waybill.action"},
 		{stored.RabbitMQOutbox, "waybill.rabbitmq"},
 		{stored.AsynqOutbox("mail"), "waybill.asynq.mail"},

@@ -84,6 +84,8 @@ func weighCall(stage calls.Stage, f *failure, seen findings, backoff time.Durati
 		return verdict{action: halve}
 	case stage == calls.Untested && !seen.hasBadEvents:
 		return verdict{action: repeat, pause: pause}
+	case stage == calls.Repeated && seen.isBusy && seen.failedCalls <= 2: // the pause may just have been too short
+		return verdict{action: repeat, pause: backoff}
 	case stage == calls.Repeated:
 		return verdict{action: tryOne}
 	}

@@ -15,8 +15,8 @@ const (
 	outageAfter = 2
 	// callsPerRound is how many calls of a key may fail in a row during an outage before the key rests.
 	callsPerRound = 8
-	// busyFor is how long a worker remembers that a destination has refused good events.
-	busyFor = 15 * time.Second
+	// busyBackoffs is how long a worker remembers that a destination has refused good events.
+	busyBackoffs = 8
 	// forgetAfter is how long it relies on the result of a test.
 	forgetAfter = time.Minute
 )
@@ -30,12 +30,12 @@ type evidence struct {
 
 // trail is the evidence for a key or a receiver.
 type trail struct {
-	failedAt, succeededAt, badEventAt time.Time
-	refusedAt                         time.Time    // when a failure last turned out to be the destination's
-	busyAt                            [2]time.Time // the last two times that it was a whole call's failure
-	failingSince                      time.Time    // zero after a success
-	failedTests, callsInRound         int
-	hasTimedOut                       bool // since the last success of a call without a limit
+	failedAt, succeededAt, badEventAt      time.Time
+	refusedAt                              time.Time    // when a failure last turned out to be the destination's
+	busyAt                                 [2]time.Time // the last two times that it was a whole call's failure
+	failingSince                           time.Time    // zero after a success
+	failedCalls, failedTests, callsInRound int
+	hasTimedOut                            bool // since the last success of a call without a limit
 }
 
 // findings is what the evidence says about the key of a run.
@@ -46,6 +46,7 @@ type findings struct {
 	downSince             time.Time // zero unless it seems to be down, for this key or for all
 	endsRound             bool      // during an outage, the key has run out of events or has had its callsPerRound
 	hasTimedOut           bool
+	failedCalls           int       // since the last success
 	failedAt, succeededAt time.Time // the last failure of a whole call, and the last success
 }
 
@@ -58,6 +59,7 @@ func (ev *evidence) note(r *run, d *waybill.Delivery, o outcome) (seen findings)
 		maps.DeleteFunc(ev.of, func(_ receiverKey, t *trail) bool { return t.failedAt.Before(ev.sweptAt) })
 		ev.sweptAt = ended
 	}
+	busyFor := min(busyBackoffs*max(r.receiver.Backoff.Step(1), longPause), forgetAfter)
 	isRecent := func(at time.Time) bool { return ended.Sub(at).Abs() < busyFor }
 	var t *trail
 	for _, key := range []receiverKey{{d.Receiver, ""}, {d.Receiver, d.Target}} {
@@ -79,6 +81,7 @@ func (ev *evidence) note(r *run, d *waybill.Delivery, o outcome) (seen findings)
 	}
 	seen.hasBadEvents = ended.Sub(t.badEventAt).Abs() < forgetAfter && !seen.isBusy
 	seen.hasTimedOut, seen.failedAt, seen.succeededAt = t.hasTimedOut, t.failedAt, t.succeededAt
+	seen.failedCalls = t.failedCalls
 	return seen
 }
 
@@ -94,10 +97,12 @@ func (t *trail) add(r *run, d *waybill.Delivery, o outcome) {
 		} else if c == nil && d.Attempt > 1 {
 			t.refusedAt = ended
 		}
-		t.succeededAt, t.failingSince, t.failedTests, t.callsInRound = d.ClaimedAt, time.Time{}, 0, 0
+		t.succeededAt, t.failingSince = d.ClaimedAt, time.Time{}
+		t.failedCalls, t.failedTests, t.callsInRound = 0, 0, 0
 		t.hasTimedOut = t.hasTimedOut && (c == nil || c.Limit > 0)
 	case c != nil && o.kind == failed && o.failure.mayBeOutage():
 		t.failedAt, t.failingSince = ended, cmp.Or(t.failingSince, d.ClaimedAt)
+		t.failedCalls++
 		if c.Stage == calls.FirstFailed {
 			t.failedTests++
 		} else if c.Stage == calls.FirstSucceeded {

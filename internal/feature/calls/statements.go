@@ -98,7 +98,9 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 
 		limitNext: d.update(`call_limit = @size`, `status <> 'claimed' AND COALESCE(call_limit > @size, true)`, sqldb.SkipLocked),
 
-		rejoin: d.update(`call_limit = @size`, `status <> 'claimed' AND call_limit = 1 AND starts = attempts`, sqldb.SkipLocked),
+		// Without its mark, the row can lead new events too.
+		rejoin: d.update(`call_limit = @size, leader_id = NULL`,
+			`status <> 'claimed' AND call_limit = 1 AND starts = attempts`, sqldb.SkipLocked),
 
 		// Claims don't search the past for rows that have become due.
 		stepAside: d.update(`available_at = CASE WHEN @until > `+d.now+` THEN @until ELSE `+d.now+` END, call_limit = @size`,
