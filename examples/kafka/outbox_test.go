@@ -422,7 +422,7 @@ func TestTheGuidesProgram(t *testing.T) {
 			must(0, os.WriteFile(filepath.Join(dir, "main.go"), []byte(strings.Replace(code, "newFranzGo(", constructor, 1)), 0o600))
 			must(command(dir, "go", "build", "-mod=mod", "-o", "shop"))
 			b, cmd := setup(t, clients[0]), exec.Command(filepath.Join(dir, "shop"))
-			cmd.Env = append(os.Environ(), "DATABASE_URL="+services.Postgres(t), "KAFKA_BROKER="+b.broker) // without tables
+			cmd.Env = append(os.Environ(), "DATABASE_URL="+services.Postgres(t)+"&pool_max_conns=16", "KAFKA_BROKER="+b.broker) // without tables
 			b.run(cmd)
 			poll.Until(t, "the message", func() bool { return len(b.published(*topic)) > 0 })
 			if r := b.published(*topic)[0]; string(r.Key) != "invoice-7" || string(r.Value) != `{"status": "paid"}` {

@@ -15,7 +15,7 @@ import (
 
 // You only need this file while you switch from the recipe of Waybill 0.10.0, which had other shards. Waybill keeps
 // messages in order within a shard, but during the switch, a key has messages in both its old and its new one.
-// docs/from-outbox-table.md has the steps.
+// docs/operate/older-releases.md has the steps.
 
 // oldShard has to return what your previous release did.
 func oldShard(m Message) string { return fmt.Sprint("shard-", crc32.ChecksumIEEE(m.Key)%64) }

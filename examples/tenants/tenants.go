@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/hibiken/asynq"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -43,27 +42,23 @@ func (all *Tenants) Get(name string) *Tenant {
 	return tenant
 }
 
-// Start serves a tenant in the background, and keeps trying if its database isn't ready.
+// Start serves a tenant in the background. It doesn't wait for the database.
 // The function that it returns waits for the tenant's running work, and closes its connections.
-func (all *Tenants) Start(name, databaseURL string) (stop func()) {
+func (all *Tenants) Start(name, databaseURL string) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	log := slog.With("tenant", name)
-	var running sync.WaitGroup
-	running.Go(func() {
-		for ctx.Err() == nil {
-			if err := all.serve(ctx, name, databaseURL, log); err != nil {
-				log.Error("can't serve the tenant", "error", err)
-			}
-			select {
-			case <-time.After(5 * time.Second):
-			case <-ctx.Done():
-			}
-		}
-	})
-	return func() { cancel(); running.Wait() }
+	started, ended := make(chan struct{}), make(chan error, 1)
+	go func() { ended <- all.serve(ctx, name, databaseURL, started) }()
+	select {
+	case <-started:
+		return sync.OnceFunc(func() { cancel(); <-ended }), nil // Run logs its own errors
+	case err := <-ended:
+		cancel()
+		return nil, err
+	}
 }
 
-func (all *Tenants) serve(ctx context.Context, name, databaseURL string, log *slog.Logger) (err error) {
+func (all *Tenants) serve(ctx context.Context, name, databaseURL string, started chan<- struct{}) (err error) {
+	log := slog.With("tenant", name)
 	namespace := "tenant_" + name
 	t := &Tenant{Name: name, Queue: namespace}
 	if t.Pool, err = pgxpool.New(ctx, databaseURL); err != nil {
@@ -72,7 +67,7 @@ func (all *Tenants) serve(ctx context.Context, name, databaseURL string, log *sl
 	defer t.Pool.Close()
 	reg := waybill.NewRegistry()
 	handler := all.Setup(t, reg)
-	if t.Store, err = postgres.Open(ctx, t.Pool, reg, postgres.Options{Namespace: namespace, Logger: log}); err != nil {
+	if t.Store, err = postgres.New(t.Pool, reg, postgres.Options{Namespace: namespace, Logger: log}); err != nil {
 		return err
 	}
 	queue, err := waybillasynq.NewFromRedisClient(all.Redis, waybillasynq.Options{Logger: log})
@@ -95,6 +90,7 @@ func (all *Tenants) serve(ctx context.Context, name, databaseURL string, log *sl
 
 	all.ready.Store(name, t)
 	defer all.ready.CompareAndDelete(name, t)
+	close(started)
 	ctx, cancel := context.WithCancel(ctx) // if one of the two ends, so does the other
 	ended := make(chan error)
 	go func() { ended <- t.Outbox.Run(ctx) }()

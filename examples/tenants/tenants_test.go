@@ -68,7 +68,11 @@ func (b *testBundle) migrate(name, database string) {
 }
 
 func (b *testBundle) start(name, database string) (stop func()) {
-	stop = b.all.Start(name, database+"&pool_max_conns=4")
+	stop, err := b.all.Start(name, database+"&pool_max_conns=4&pool_max_conn_idle_time=10s")
+	b.must(err)
+	if b.all.Get(name) == nil {
+		b.Errorf("%s would refuse a request right after Start", name)
+	}
 	b.Cleanup(stop)
 	return stop
 }
@@ -109,10 +113,11 @@ func TestTenantsComeAndGo(t *testing.T) {
 	acme, globex := services.Postgres(t), services.Postgres(t)
 	b.migrate("acme", acme)
 	stopAcme := b.start("acme", acme)
+	b.must(b.all.PlaceOrder(t.Context(), "acme", "first@acme"))
 	b.start("globex", globex)
 	b.order("ada", "acme")
-	if b.all.Get("globex") != nil {
-		t.Error("a tenant without tables is being served")
+	if b.all.PlaceOrder(t.Context(), "globex", "ada@globex") == nil {
+		t.Error("a tenant without tables has accepted an order")
 	}
 	b.migrate("globex", globex)
 	b.order("bob", "acme", "globex")
@@ -163,7 +168,10 @@ func TestABrokenDatabaseOnlyStopsItsTenant(t *testing.T) {
 	proxy := fault.NewProxy(t, address.Host)
 	address.Host = proxy.Addr()
 	b.start("acme", acme)
+	proxy.Cut()
 	b.start("globex", address.String())
+	b.order("first", "acme")
+	proxy.Restore()
 	b.order("ada", "acme", "globex")
 
 	proxy.Hold()
