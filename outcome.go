@@ -80,9 +80,6 @@ func IsSnooze(err error) bool {
 //
 // After [Options.GiveUpAfter], further runs count as failed attempts, with the usual backoff. If the error also wraps
 // [Cancel], [Permanent], [RetryAfter], [Defer] or [Snooze], that one decides. Unavailable(nil) returns nil.
-//
-// The tables of release 0.9.0 can't record an outage. Until you migrate them, each delivery tries again on its own, at
-// intervals that grow to a minute.
 func Unavailable(err error) error {
 	if err == nil {
 		return nil

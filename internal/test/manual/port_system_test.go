@@ -122,7 +122,7 @@ func TestEnqueueAndShutDown(t *testing.T) {
 
 func TestOpenEitherDatabase(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "port_system_test.go", "asynq-outbox.md", "## If your program supports several databases")
+	checkExample(t, "port_system_test.go", "asynq-details.md", "## If your program supports several databases")
 	for driver, address := range map[string]string{
 		"postgres": services.Postgres(t), "mysql": services.MySQL(t), "sqlite": filepath.Join(t.TempDir(), "shop.db"),
 	} {
