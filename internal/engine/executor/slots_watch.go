@@ -27,8 +27,8 @@ type reading struct {
 	store.Lane
 	// waiting has the receivers with queued or due deliveries, and those deliveries if they are known.
 	waiting map[*receiverShare][]store.Delivery
-	isStuck bool      // no worker has come for them
-	until   time.Time // it may be used
+	isStuck bool // no worker has come for them
+	at      time.Time
 }
 
 // watchLanes ticks while any slot is in use, until the worker stops.
@@ -36,7 +36,7 @@ func (e *Executor) watchLanes() {
 	for e.slots.used.Wait(e.stopping, time.Hour) && clock.Sleep(e.stopping, slowAfter) {
 		for _, l := range e.slots.tick() {
 			found := l.reading.Load()
-			if found == nil || !time.Now().Before(found.until) {
+			if found == nil || time.Since(found.at) >= readEvery || (len(found.waiting) > 0 && !found.isStuck) {
 				found = e.readLane(l)
 				l.reading.Store(found)
 			}
@@ -77,11 +77,12 @@ func (e *Executor) readLane(l *lane) *reading {
 	ctx, cancel := context.WithTimeout(e.stopping, share.BlockingRun)
 	defer cancel()
 	state, _ := e.store.Lane(ctx, l.name)
-	found := &reading{Lane: state, waiting: map[*receiverShare][]store.Delivery{}, isStuck: true, until: time.Now().Add(readEvery)}
+	found := &reading{Lane: state, waiting: map[*receiverShare][]store.Delivery{}, at: time.Now()}
 	if state.Queued > 0 {
-		if now, err := e.store.Now(ctx); err == nil && now.Sub(state.FirstQueued).Abs() < slowAfter {
-			found.isStuck, found.until = false, time.Time{}
-		}
+		now, err := e.store.Now(ctx)
+		found.isStuck = err != nil || now.Sub(state.FirstQueued).Abs() >= slowAfter
+	} else if last := l.reading.Load(); last != nil { // a local queue leaves its backlog pending, and the state has no age for that
+		found.isStuck = len(last.waiting) > 0 && time.Since(last.at) < 2*share.BlockingRun
 	}
 	for _, declared := range e.registry.Receivers(l.name) {
 		name, r := declared.Key, e.slots.receivers[declared.Key]
