@@ -44,17 +44,20 @@ func (all *Tenants) Get(name string) *Tenant {
 
 // Start serves a tenant in the background. It doesn't wait for the database.
 // The function that it returns waits for the tenant's running work, and closes its connections.
-func (all *Tenants) Start(name, databaseURL string) (stop func(), err error) {
+func (all *Tenants) Start(name, databaseURL string) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	started, ended := make(chan struct{}), make(chan error, 1)
-	go func() { ended <- all.serve(ctx, name, databaseURL, started) }()
+	started, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := all.serve(ctx, name, databaseURL, started); err != nil {
+			slog.Error("can't serve the tenant", "tenant", name, "error", err)
+		}
+	}()
 	select {
 	case <-started:
-		return sync.OnceFunc(func() { cancel(); <-ended }), nil // Run logs its own errors
-	case err := <-ended:
-		cancel()
-		return nil, err
+	case <-ended:
 	}
+	return func() { cancel(); <-ended }
 }
 
 func (all *Tenants) serve(ctx context.Context, name, databaseURL string, started chan<- struct{}) (err error) {

@@ -68,8 +68,7 @@ func (b *testBundle) migrate(name, database string) {
 }
 
 func (b *testBundle) start(name, database string) (stop func()) {
-	stop, err := b.all.Start(name, database+"&pool_max_conns=4&pool_max_conn_idle_time=10s")
-	b.must(err)
+	stop = b.all.Start(name, database+"&pool_max_conns=4&pool_max_conn_idle_time=10s")
 	if b.all.Get(name) == nil {
 		b.Errorf("%s would refuse a request right after Start", name)
 	}
