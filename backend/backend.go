@@ -18,7 +18,8 @@
 //	func (t traced) Unwrap() backend.TaskBackend { return t.TaskBackend }
 //
 // That works for a private field too. If you rename queues, return nil to hide the inner queue completely. Relays only
-// use [TxEnqueuer] if your own type has it, because it would bypass your Enqueue.
+// use [TxEnqueuer] if your own type has it, because it would bypass your Enqueue. If you wrap Consume, pass on its context
+// and that of each message, so that the queue only fetches what the worker can start.
 //
 // [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
 // [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq

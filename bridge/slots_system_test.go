@@ -3,10 +3,14 @@
 package bridge_test
 
 import (
+	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -17,6 +21,21 @@ func (l *load) await(key string, running, done int) {
 	poll.Until(l, fmt.Sprintf("%s has %d running and %d ended runs", key, running, done), func() bool {
 		r, d := l.counts(key)
 		return r == running && d == done
+	})
+}
+
+// countingQueue is a program's wrapper.
+type countingQueue struct {
+	backend.TaskBackend
+	fetched atomic.Int64
+}
+
+func (q *countingQueue) Unwrap() backend.TaskBackend { return q.TaskBackend }
+
+func (q *countingQueue) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
+	return q.TaskBackend.Consume(ctx, queue, slots, func(ctx context.Context, message waybill.Message) error {
+		q.fetched.Add(1)
+		return handle(ctx, message)
 	})
 }
 
@@ -39,9 +58,13 @@ func TestHangingReceiverStopsNoOtherOnAnyQueue(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(closeQueue)
-			l := startLoad(t, queue, 10, "export.hangs", "export.works", "mail.a")
+			wrapped := &countingQueue{TaskBackend: queue}
+			l := startLoad(t, wrapped, 10, "export.hangs", "export.works", "mail.a")
 			l.fire("export.hangs", 30, time.Hour)
 			l.await("export.hangs", 8, 0)
+			if n := wrapped.fetched.Load(); n != 8 {
+				t.Errorf("the worker has fetched %d messages, although it can only start 8", n)
+			}
 			for _, key := range []string{"mail.a", "export.works"} {
 				l.fire(key, 5, 0)
 				l.await(key, 0, 5)
