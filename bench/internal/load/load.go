@@ -3,7 +3,7 @@
 // application.go and idle.go measure any system as an application uses it. lane.go, throughput.go
 // and latency.go measure Waybill's relay and worker with each queue. mysql.go has what differs on MySQL.
 // shop.go follows each task of an outbox to its handler, and history.go does that beside the old events of fill.go.
-// fleet.go measures many processes, each of which runs replica.go.
+// fleet.go measures many processes, each of which runs replica.go. waits.go measures how soon jobs start on several workers.
 package load
 
 import (

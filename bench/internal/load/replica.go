@@ -25,7 +25,8 @@ const replicaVariable = "WAYBILL_BENCH_REPLICA"
 const (
 	saysOpen  = "open"
 	saysClaim = "claim"
-	saysJob   = "job"
+	saysJob   = "job"  // a member adds the number of the job
+	saysSent  = "sent" // followed by a number of messages
 )
 
 const replicaPool = 10
@@ -40,6 +41,8 @@ type replica struct {
 	System, Name               string
 	Postgres, DSN, Redis, AMQP string
 	Slots                      int
+
+	Member *member // replaces all of the above
 }
 
 // BeReplica only returns if this process isn't a replica. Call it at the start of main.
@@ -67,17 +70,15 @@ func BeReplica() {
 
 // serve doesn't call Env.End, because the queues belong to the parent.
 func (r replica) serve(ctx context.Context) (err error) {
+	if r.Member != nil {
+		return r.Member.serve(ctx, func(line string) { fmt.Println(line) })
+	}
 	env := &system.Env{
 		Name: r.Name, DSN: r.DSN, Redis: r.Redis, AMQP: r.AMQP, Slots: r.Slots, Migrated: true,
 		Job: func() { fmt.Println(saysJob) }, Claimed: func() { fmt.Println(saysClaim) },
 	}
 	if r.DSN == "" {
-		config, err := pgxpool.ParseConfig(r.Postgres)
-		if err != nil {
-			return errors.New("the URL of PostgreSQL is not valid")
-		}
-		config.MaxConns = replicaPool
-		if env.Pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
+		if env.Pool, err = openReplicaPool(ctx, r.Postgres); err != nil {
 			return err
 		}
 	}
@@ -88,6 +89,15 @@ func (r replica) serve(ctx context.Context) (err error) {
 	}
 	fmt.Println(saysOpen)
 	return app.Serve(ctx)
+}
+
+func openReplicaPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
+	config, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, errors.New("the URL of PostgreSQL is not valid")
+	}
+	config.MaxConns = replicaPool
+	return pgxpool.NewWithConfig(ctx, config)
 }
 
 // run runs the replica in a child process until ctx ends, and passes each of its lines to hear.

@@ -38,6 +38,10 @@ const (
 	Claims          Figure = "claims_per_job"
 	SlowClaims      Figure = "claims_per_job_at_1_per_second"
 	Connections     Figure = "idle_connections"
+	BusyP99         Figure = "busy_p99_ms"
+	OthersP99       Figure = "others_p99_ms"
+	Messages        Figure = "messages_per_job"
+	Unstarted       Figure = "jobs_not_started"
 )
 
 // sample returns the rate and the costs of f, which returns the time of all jobs. It may set their number in r.Jobs.

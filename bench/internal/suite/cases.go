@@ -16,7 +16,8 @@ type benchCase struct {
 	name, title string
 	rows        []row
 	goals       []goal
-	once        bool         // it counts requests, which a busy machine does not change
+	once        bool         // its figures hardly depend on the machine's speed
+	sideBySide  bool         // its jobs only sleep, so all rows run at the same time
 	off         bool         // its duration or size is 0
 	end         func() error // removes what its runs share; may be nil
 }
@@ -39,7 +40,7 @@ func (c *config) cases(forwarders []system.System) []benchCase {
 		all = append(all, c.ideal(slots))
 	}
 	queues := []load.Queue{load.Asynq, load.River, load.RiverApart, load.RabbitMQ, load.RabbitMQClassic, load.Local, load.SQLite}
-	all = slices.Concat(all, c.outboxCases(false), c.networkCases(), c.mysqlCases(), c.outboxCases(true), c.fleetCases())
+	all = slices.Concat(all, c.outboxCases(false), c.networkCases(), c.mysqlCases(), c.outboxCases(true), c.fleetCases(), c.waitsCases())
 	return append(all, c.backends(queues), c.fireToRun("backends-latency", queues...))
 }
 

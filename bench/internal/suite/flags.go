@@ -27,11 +27,12 @@ type config struct {
 	history               int
 	profile               string
 	json                  bool
+	waits                 waitsFlags
 	selected              []benchCase
 }
 
 const defaultCases = "steady,fire,through,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal," +
-	"table,network,history,mysql"
+	"table,network,history,mysql,waits"
 
 func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
 	c := &config{slots: []int{laneSlots}, base: load.Load{
@@ -57,6 +58,7 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 	flags.IntVar(&c.history, "history", 1_000_000, "old `events` in the history cases, or 0 for no such case")
 	flags.BoolVar(&c.base.NoWindow, "no-window", false, "enqueue all due deliveries at once, in the cases latency, ideal and backends")
 	flags.StringVar(&c.profile, "cpuprofile", "", "write a CPU profile of the last run that measures a rate of Waybill to this `file`")
+	c.waits.declare(flags)
 	switch err := flags.Parse(args); {
 	case err != nil:
 		return nil, err
@@ -65,6 +67,8 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 	case c.runs < 1 || min(c.base.Jobs, c.history) < 0 || min(c.steady, c.latency, c.idle, c.phase, c.fleet, c.base.Delay) < 0:
 		return nil, errors.New("-runs must be at least 1, and -n, -history, -steady, -latency, -idle, -phase, -fleet and -delay " +
 			"must not be negative")
+	case c.waits.workers < 0 || c.waits.slots < 0 || c.waits.slots == 1: // a single slot can't be shared with a job that hangs
+		return nil, errors.New("-workers must be at least 1, and -worker-slots at least 2")
 	case c.base.Postgres == "" || c.base.MySQL == "" || c.base.Redis == "" || c.base.AMQP == "":
 		return nil, errors.New("WAYBILL_TEST_POSTGRES, WAYBILL_TEST_MYSQL, WAYBILL_TEST_REDIS and WAYBILL_TEST_AMQP " +
 			"must be set: run `make bench`")

@@ -24,6 +24,8 @@ var columns = []column{
 	{load.WAL, "WAL B/job", 0}, {load.Pages, "page B/job", 0}, {load.P50, "p50 ms", 1}, {load.P99, "p99 ms", 1},
 	{load.Transactions, "transactions/s", 1}, {load.RedisCommands, "Redis commands/s", 1},
 	{load.Statements, "statements/s", 1},
+	{load.BusyP99, "busy p99 ms", 0}, {load.OthersP99, "others' p99 ms", 0}, {load.Messages, "messages/job", 2},
+	{load.Unstarted, "not started", 0},
 }
 
 func (r report) printHead(out io.Writer) {
@@ -64,12 +66,12 @@ func (r caseResult) print(out io.Writer) {
 }
 
 func (c comparison) measured() string {
-	title := columns[slices.IndexFunc(columns, func(other column) bool { return other.figure == c.Figure })].title
+	shown := columns[slices.IndexFunc(columns, func(other column) bool { return other.figure == c.Figure })]
 	switch len(c.Peers) {
 	case 0:
-		return fmt.Sprintf("%.1f %s", c.Value, title)
+		return fmt.Sprintf("%.*f %s", max(1, shown.decimals), c.Value, shown.title)
 	case 1:
-		return fmt.Sprintf("%.2f × %s in %s", c.Value, c.Peers[0], title)
+		return fmt.Sprintf("%.2f × %s in %s", c.Value, c.Peers[0], shown.title)
 	}
 	return fmt.Sprintf("%.2f × 1/(1/%s)", c.Value, strings.Join(c.Peers, " + 1/"))
 }

@@ -27,7 +27,7 @@ func TestShortRuns(t *testing.T) {
 		args, cases string
 		comparisons int
 	}{
-		{"-slots 4 -no-window -phase 0 -history 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
+		{"-slots 4 -no-window -phase 0 -history 0 -seed 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
 			"network-table network-ordered mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 35},
 		{"-cases table,mysql-table -phase 200ms -delay 1ms", "table-asynq-full table-asynq-steady table-rabbitmq-full table-rabbitmq-steady " +
 			"mysql-table-asynq-full mysql-table-asynq-steady mysql-table-rabbitmq-full mysql-table-rabbitmq-steady", 12},
@@ -71,6 +71,21 @@ func dependsOnServers(figure load.Figure) bool {
 	return figure == load.CPUWithDatabase || figure == load.MachineCPU || figure == load.Pages
 }
 
+func TestEveryJobOfAWaitsCaseStarts(t *testing.T) {
+	t.Parallel()
+	var stdout, stderr bytes.Buffer
+	code := Run(t.Context(), strings.Fields("-cases waits-lanes -workers 1 -worker-slots 40 -processes --json"), &stdout, &stderr)
+	var got report
+	if err := json.Unmarshal(stdout.Bytes(), &got); err != nil || code != 0 || len(got.Cases[0].Comparisons) != 12 {
+		t.Fatalf("exit code %d, %v, want 12 comparisons:\n%s", code, err, &stderr)
+	}
+	for _, s := range got.Cases[0].Systems {
+		if s.Median[load.Unstarted] > 0 {
+			t.Errorf("%s measured %v", s.Name, s.Median)
+		}
+	}
+}
+
 func TestTooSmallHistory(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
@@ -88,6 +103,7 @@ func TestWrongFlags(t *testing.T) {
 		"-slots 0":                      "use numbers",
 		"-history -1":                   "must not be negative",
 		"-delay -1ms":                   "must not be negative",
+		"-worker-slots 1":               "at least 2",
 		"-runs 0":                       "at least 1",
 		"-payloads " + file(t, "{}\n{"): "line 2",
 		"-payloads " + file(t, "\n"):    "is empty",

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/waybill-go/waybill/bench/internal/load"
 	"github.com/waybill-go/waybill/bench/internal/system"
 )
@@ -82,17 +84,38 @@ func (c *config) measure(ctx context.Context, b benchCase) (_ caseResult, err er
 	}
 	samples := make([][]load.Sample, len(b.rows))
 	for range runs {
-		for i, row := range b.rows {
-			sample, err := c.measureRow(ctx, &b.rows[i])
-			if err != nil {
-				return caseResult{}, fmt.Errorf("case %s, %s: %w", b.name, row.name, err)
-			}
-			samples[i] = append(samples[i], sample)
+		if err := c.measureRound(ctx, b, samples); err != nil {
+			return caseResult{}, err
 		}
 	}
 	result := summarize(b, samples)
 	result.Seconds = time.Since(began).Seconds()
 	return result, nil
+}
+
+// stagger keeps the bursts of rows that run side by side from competing for the processors.
+const stagger = 600 * time.Millisecond
+
+// measureRound adds a sample for each row.
+func (c *config) measureRound(ctx context.Context, b benchCase, samples [][]load.Sample) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for i, row := range b.rows {
+		measure := func() error {
+			sample, err := c.measureRow(ctx, &b.rows[i])
+			if err != nil {
+				return fmt.Errorf("case %s, %s: %w", b.name, row.name, err)
+			}
+			samples[i] = append(samples[i], sample)
+			return nil
+		}
+		if b.sideBySide {
+			group.Go(measure)
+			time.Sleep(stagger)
+		} else if err := measure(); err != nil {
+			return err
+		}
+	}
+	return group.Wait()
 }
 
 // shortestRun keeps the start of a process from deciding a result.
