@@ -173,7 +173,6 @@ func TestANarrowMissOnlyCallsForWorkersThatWouldHelp(t *testing.T) {
 	}
 }
 
-// The answer for a busy key suggests this question.
 func TestTodaysSlotsInFewerWorkersAreNotTodaysWorkers(t *testing.T) {
 	t.Parallel()
 	tr, q := weekOfBursts(4)

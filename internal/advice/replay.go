@@ -53,15 +53,7 @@ type Replay struct {
 	demand   *traffic.Demand
 	worstAt  float64
 	limited  traffic.Receiver
-	unlucky  unlucky
 	tooEarly bool // the replay disagrees, but today's workers haven't had enough deliveries yet
-}
-
-// unlucky describes a lane that misses its goal with plenty of workers, because its messages reach the ones without room.
-type unlucky struct {
-	workers int     // the most that were tried; 0 for any other lane
-	wait    float64 // with that many
-	useful  int     // the slots that add no more than the goal to it
 }
 
 // Period is a time that was replayed.
@@ -101,11 +93,9 @@ func NewReplay(q Question, trace *traffic.Trace, growth float64, running Workers
 	}
 	p.Deliveries, p.Arrivals = trace.Count(traffic.Started)+p.Waiting+p.Expired, p.demand.Rate()
 	if p.LimitWait, p.limited = p.demand.Limited(share); p.LimitWait <= p.Goal {
-		p.Workers, p.Needed, p.unlucky = p.fewest(p.demand)
-		p.Useful = p.unlucky.useful
+		p.Workers, p.Needed = p.fewest(p.demand)
 	} else {
-		_, slots, unlucky := p.fewest(p.demand.AfterLimits())
-		p.Useful = cmp.Or(slots, unlucky.useful)
+		_, p.Useful = p.fewest(p.demand.AfterLimits())
 	}
 	p.Typical = p.typicalDay()
 	p.Slots = cmp.Or(q.Load.Workers, p.Needed, p.Useful, mostSlots)
@@ -127,36 +117,13 @@ func NewReplay(q Question, trace *traffic.Trace, growth float64, running Workers
 
 // fewest returns the smallest number of workers that meets the goal, and the fewest slots that this many workers need
 // between them. Both are 0 if no number is enough.
-//
-// More workers hardly keep messages away from a full one, because the same few win most of them. So the search ends at
-// about twice the workers that the work itself needs. A larger number would only meet the goal by luck.
-func (p *Replay) fewest(d *traffic.Demand) (workers, slots int, _ unlucky) {
+func (p *Replay) fewest(d *traffic.Demand) (workers, slots int) {
 	q := p.question
-	least, most := 1, mostSlots/q.workerSlots
-	if d.DependsOnLuck(p.withWorkers(1)) {
-		if least = p.fewestWorkers(d.AtBest(), p.Goal, least, most); least == 0 {
-			return 0, 0, unlucky{}
-		}
-		most = min(most, 2*(least+1))
+	meets := func(n int) bool { return d.Meets(q.spreadOver(n*q.workerSlots, n), q.Load.Confidence, p.Goal) }
+	if workers = smallest(1, mostSlots/q.workerSlots, meets); workers == 0 {
+		return 0, 0
 	}
-	if workers = p.fewestWorkers(d, p.Goal, least, most); workers > 0 {
-		isSafe := func(n int) bool {
-			slots := q.spreadOver(n*q.workerSlots, n)
-			return !d.IsCloseCall(slots, q.Load.Confidence, p.Goal) && (n == workers || d.Meets(slots, q.Load.Confidence, p.Goal))
-		}
-		workers = cmp.Or(smallest(workers, most, isSafe), most)
-		return workers, p.fewestSlots(d, workers), unlucky{}
-	}
-	if most == mostSlots/q.workerSlots {
-		return 0, 0, unlucky{}
-	}
-	wait := d.Waits(q.spreadOver(most*q.workerSlots, most), q.Load.Confidence).Long
-	return 0, 0, unlucky{most, wait, q.workerSlots * p.fewestWorkers(d, wait+p.Goal, least, most)}
-}
-
-func (p *Replay) fewestWorkers(d *traffic.Demand, goal float64, least, most int) int {
-	q := p.question
-	return smallest(least, most, func(n int) bool { return d.Meets(q.spreadOver(n*q.workerSlots, n), q.Load.Confidence, goal) })
+	return workers, p.fewestSlots(d, workers)
 }
 
 // fewestSlots comes after the workers, because a slot more can mean a worker more, whose spare slots cost more than it adds.
@@ -191,7 +158,7 @@ func (p *Replay) typicalDay() int {
 	}
 	var needed []int
 	for _, day := range days {
-		if _, slots, _ := p.fewest(day); slots > 0 {
+		if _, slots := p.fewest(day); slots > 0 {
 			needed = append(needed, slots)
 		}
 	}

@@ -39,7 +39,7 @@ func (p *Replay) answer() (lines []string) {
 	add(p.Needed > 0 && p.Typical > 0 && p.Needed >= 2*p.Typical, "Unusual traffic decides this answer, and a typical day "+
 		"needs at most half as many slots. If that was an import that can wait, give it its own lane.")
 	add(true, p.longRuns())
-	add((p.Today == nil || p.unlucky.workers > 0) && !q.ProcessesGiven, "For workers of another size, pass --slots and --processes.")
+	add(p.Today == nil && !q.ProcessesGiven, "For workers of another size, pass --slots and --processes.")
 	add(q.Receivers == 0 && p.Today == nil, receiverCountHint)
 	add(q.Wait == 0, "To plan for a different wait, pass --wait.")
 	return lines
@@ -50,19 +50,6 @@ func (p *Replay) advice() string {
 	grown := ""
 	if p.Growth != 1 {
 		grown = "at " + plot.Number(p.Growth) + " times the traffic, "
-	}
-	if p.unlucky.workers > 0 {
-		wait, party := About(p.unlucky.wait), "receiver"
-		if wait == About(p.Goal) {
-			wait = "just over " + wait
-		}
-		if p.demand.SharesKeys() {
-			party = "key"
-		}
-		return capitalized(fmt.Sprintf("%sno number of workers with %s reliably keeps the %s wait within %s. Even with %s, it "+
-			"comes to %s, because deliveries are held back when they reach a worker in which their %s already has its share "+
-			"of the slots.", grown, slotsText(p.WorkerSlots), p.percentile(), Span(p.Goal), workersText(p.unlucky.workers),
-			wait, party))
 	}
 	if p.Needed == 0 {
 		return capitalized(fmt.Sprintf("%sno number of workers keeps the %s wait within %s, because %s alone makes it %s.",
@@ -104,8 +91,6 @@ func (p *Replay) outcome() string {
 	switch {
 	case p.Today != nil && p.question.Load.Workers == 0 && p.question.Running == 0:
 		return "No worker is running right now."
-	case p.unlucky.workers > 0 && p.doubt() == "":
-		return p.unluckyOutcome()
 	case p.Useful > 0 && p.doubt() == "":
 		return fmt.Sprintf("Running more than %s would hardly shorten that wait.", workersText(p.advised()))
 	case p.Needed == 0 || !p.showsWait() || (p.isDoubtful() && p.isToday()):
@@ -124,21 +109,6 @@ func (p *Replay) outcome() string {
 	return text + "."
 }
 
-// unluckyOutcome only mentions the given workers if they do clearly worse than the advised ones, or if they meet the goal,
-// because a check then passes.
-func (p *Replay) unluckyOutcome() string {
-	given := ""
-	switch {
-	case !p.showsWait():
-	case p.LongWait <= p.Goal:
-		given = fmt.Sprintf(" With %s, the replay meets the goal, but that depends on which workers get the messages.", p.givenWorkers())
-	case p.Slots < p.Useful:
-		given = fmt.Sprintf(" With %s, it comes to %s.", p.givenWorkers(), About(p.LongWait))
-	}
-	return fmt.Sprintf("Run %s to come close to that wait.%s For a shorter wait, try fewer workers with more slots each.",
-		workersText(p.advised()), given)
-}
-
 // showsWait reports whether LongWait says anything. With work missing, a short wait would invite scaling down.
 func (p *Replay) showsWait() bool {
 	return p.question.Load.Workers > 0 && (!p.lacksWork() || p.LongWait > p.Goal)
@@ -150,8 +120,6 @@ func (p *Replay) isToday() bool { return p.Slots == p.question.Running && p.Grow
 // wait returns the one wait that the text, the figures and a failed check all show, and what it is for.
 func (p *Replay) wait() (seconds float64, note string) {
 	switch {
-	case p.unlucky.workers > 0:
-		return p.unlucky.wait, "even with " + workersText(p.unlucky.workers)
 	case p.Needed == 0:
 		return p.LimitWait, "with any number of workers"
 	case p.isDoubtful() && p.isToday() && !p.lacksWork():
@@ -299,10 +267,6 @@ func (p *Replay) shortfall() string {
 		}
 		return "no worker is running"
 	}
-	seconds, note := p.wait()
-	wait := About(seconds)
-	if p.unlucky.workers > 0 { // the workers that were checked can have a far longer wait
-		wait += " " + note
-	}
-	return fmt.Sprintf("the %s wait is %s, and the goal is %s", p.percentile(), wait, Span(p.Goal))
+	seconds, _ := p.wait()
+	return fmt.Sprintf("the %s wait is %s, and the goal is %s", p.percentile(), About(seconds), Span(p.Goal))
 }

@@ -11,7 +11,9 @@ import (
 
 // WasStopped reports whether a worker's stop has interrupted the previous run of an unfinished delivery. The history
 // can't show that, because it may have grown or been deleted since the row was read.
-func WasStopped(d store.Delivery) bool { return !d.Status.Settled() && d.LastError == stored.StoppedError }
+func WasStopped(d store.Delivery) bool {
+	return !d.Status.Settled() && d.LastError == stored.StoppedError
+}
 
 // warnOfStops finds old work that a stop has made start over. If it takes longer than the time between two deploys, it
 // never finishes, although it never fails either.

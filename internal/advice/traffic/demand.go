@@ -20,7 +20,7 @@ type Demand struct {
 	minutes []float64
 	work    []float64 // of each of the minutes
 	meanRun float64
-	atBest  bool // a pause costs no more than its length, and each message reaches a worker that has room for it
+	atBest  bool // a pause costs no more than its length, and no key's job is delayed
 }
 
 // mostCopies limits the jobs after growth. Beyond it, the slots and limits shrink instead, which has the same effect.
@@ -219,23 +219,6 @@ func (d *Demand) AfterLimits() *Demand {
 		after.jobs[i].Due = after.jobs[i].ready
 	}
 	return &after
-}
-
-// AtBest returns the demand for a replay in which chance never makes a job wait.
-func (d *Demand) AtBest() *Demand {
-	best := *d
-	best.atBest = true
-	return &best
-}
-
-// DependsOnLuck reports whether [Demand.AtBest] can make a difference.
-func (d *Demand) DependsOnLuck(slots Slots) bool {
-	return len(d.trace.Receivers) > 1 || slots.Receivers > 1 || d.SharesKeys()
-}
-
-// SharesKeys reports whether any job has a key that only gets a share of each worker's slots.
-func (d *Demand) SharesKeys() bool {
-	return slices.ContainsFunc(d.jobs, func(job Job) bool { return d.sharedKey(&job) != 0 })
 }
 
 // Days returns each 24 hours that have traffic, counted back from the end. A rest of under half a day joins the oldest.

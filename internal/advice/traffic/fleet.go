@@ -2,7 +2,6 @@ package traffic
 
 import (
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/share"
@@ -21,97 +20,56 @@ type fleet struct {
 	workers   []workerSlots
 	byKey     map[[2]int32]int // runs, by worker and key
 	next      int              // the worker that is asked first
-	isLucky   bool             // every message reaches a worker in which it has room, if there is one
-	random    *rand.Rand
-
-	logPlaces      float64 // for quickest
-	winner, wanted int     // of the last race, and how many more messages it takes
 }
 
 type workerSlots struct {
 	size, free int
 	receivers  []receiverSlots // of the lane
-	fetched    []fetched       // wait beside its spare slots, oldest first
-	wonAt      float64         // its last race for messages
-	looksAt    float64         // when it takes the first of them to see whose it is
 }
-
-// wants returns how many messages the worker would fetch.
-func (w *workerSlots) wants() int { return w.free - len(w.fetched) }
 
 type receiverSlots struct {
 	held         int
 	began, ended float64       // the last time of each
 	took         time.Duration // the run that ended last
-	excused      float64       // until then, the worker keeps its messages even if it is slow
 }
 
 // newFleet shrinks the workers' number, or else their size, if each job stands for several runs.
-func newFleet(slots Slots, scale float64, receivers, round int) *fleet {
-	f := &fleet{
-		slots: max(1, int(float64(slots.All)/scale)), receivers: slots.Receivers, byKey: map[[2]int32]int{},
-		random: rand.New(rand.NewPCG(1, uint64(round))), // the same question always gets the same answer
-	}
+func newFleet(slots Slots, scale float64, receivers int) *fleet {
+	f := &fleet{slots: max(1, int(float64(slots.All)/scale)), receivers: slots.Receivers, byKey: map[[2]int32]int{}}
 	f.workers = make([]workerSlots, max(1, min(int(math.Round(float64(slots.Processes)/scale)), f.slots, mostWorkers)))
-	f.logPlaces = math.Log(float64(2*len(f.workers) + 1))
 	for i := range f.workers {
 		size := (f.slots + i) / len(f.workers)
-		f.workers[i] = workerSlots{size: size, free: size, wonAt: math.Inf(-1), receivers: make([]receiverSlots, receivers)}
+		f.workers[i] = workerSlots{size: size, free: size, receivers: make([]receiverSlots, receivers)}
 		for r := range receivers {
-			f.workers[i].receivers[r] = receiverSlots{ended: math.Inf(-1), excused: math.Inf(-1)}
+			f.workers[i].receivers[r] = receiverSlots{ended: math.Inf(-1)}
 		}
 	}
 	return f
 }
 
-// choose returns the worker that takes a job, or -1 and when to ask again. If the job doesn't fit, its worker delays it.
-// first is the worker that is asked before the others.
-func (f *fleet) choose(first int, receiver, key int32, run time.Duration, now float64) (worker int32, fits bool, again float64) {
+// choose returns the worker that takes a job, or -1 and when to ask again. It only returns one in which the job's key
+// doesn't fit if there is no other.
+func (f *fleet) choose(receiver, key int32, run time.Duration, now float64) (worker int32, fits bool, again float64) {
 	worker, again = -1, math.Inf(1)
-	for asked := range min(len(f.workers), mostAsked) + 1 {
-		i := (first + asked) % len(f.workers)
-		if asked == mostAsked {
-			i = f.next
-		}
+	for asked := range min(len(f.workers), mostAsked) {
+		i := (f.next + asked) % len(f.workers)
 		w := &f.workers[i]
-		if w.wants() == 0 {
+		if w.free == 0 {
 			continue
 		}
-		if fits = f.fits(i, receiver, key, now); !fits && (run < share.SlowAfter || !f.hasRoom(i, receiver, key, now)) {
+		if fits = f.fits(i, receiver, key, now); !fits && (key == 0 || run < share.SlowAfter || f.usable(w, receiver, key, now) <= 0) {
 			continue
 		}
 		if until := f.blockedUntil(w, now); until > now {
 			again = min(again, until)
 			continue
 		}
-		if worker = int32(i); fits || !f.isLucky {
+		if worker = int32(i); fits {
 			f.next = (i + 1) % len(f.workers)
 			return worker, fits, now
 		}
 	}
 	return worker, false, again
-}
-
-// quickest returns the worker that fetches a message, or -1 if none was found that has a slot for it.
-//
-// A queue knows neither receivers nor keys, so that can be a worker in which the job has no room, although others have.
-// Asynq and River wake all workers in a fixed order, and the race isn't fair: the second one wins about half as often as
-// the first, the third a third as often, and so on.
-//
-// The winner fetches a message for each free slot, so it gets that much of a burst, and the other workers get the rest.
-func (f *fleet) quickest(now float64) int {
-	if w := &f.workers[f.winner]; w.wonAt == now && f.wanted > 0 && w.wants() > 0 {
-		f.wanted--
-		return f.winner
-	}
-	for range min(4*len(f.workers), mostAsked) {
-		i := min(int(math.Exp(f.random.Float64()*f.logPlaces)-1)/2, len(f.workers)-1)
-		if w := &f.workers[i]; w.wants() > 0 && w.wonAt != now {
-			f.winner, f.wanted, w.wonAt = i, w.wants()-1, now
-			return i
-		}
-	}
-	return -1
 }
 
 func (f *fleet) fits(worker int, receiver, key int32, now float64) bool {
@@ -120,14 +78,6 @@ func (f *fleet) fits(worker int, receiver, key int32, now float64) bool {
 		return share.AllowsReceiver(w.receivers[receiver].held, f.usable(w, receiver, key, now), w.size, f.receivers)
 	}
 	return share.AllowsKey(f.byKey[[2]int32{int32(worker), key}], f.usable(w, receiver, key, now), w.size, f.receivers > 1)
-}
-
-// hasRoom is fits, except that it ignores the share of the key itself.
-func (f *fleet) hasRoom(worker int, receiver, key int32, now float64) bool {
-	if key == 0 {
-		return f.fits(worker, receiver, 0, now)
-	}
-	return f.usable(&f.workers[worker], receiver, key, now) > 0
 }
 
 func (f *fleet) usable(w *workerSlots, receiver, key int32, now float64) int {
@@ -156,7 +106,7 @@ func (f *fleet) slowAt(receiver int32) float64 {
 	at := math.Inf(1)
 	for asked := range min(len(f.workers), mostAsked) {
 		w := &f.workers[(f.next+asked)%len(f.workers)]
-		if r := w.receivers[receiver]; w.wants() > 0 && r.held > 0 {
+		if r := w.receivers[receiver]; w.free > 0 && r.held > 0 {
 			at = min(at, r.began+share.BlocksFor(r.took).Seconds())
 		}
 	}

@@ -12,7 +12,8 @@ import (
 
 // This file plays the way of a job from the database to a slot. A relay puts it into a first-in, first-out queue, unless
 // its key already has all the rows that it may have. The job at the front goes to a worker, which fleet.go chooses. If
-// no worker has room for a slow receiver while others wait behind it, that receiver is paused.
+// no worker has room for a slow receiver while others wait behind it, that receiver is paused. In the same situation, a
+// key's job is delayed, unless a run happens to end before a worker notices.
 //
 // What a pause costs depends on chance and on the queue. At best, the receiver's jobs carry on in order as soon as it
 // ends. At worst, they have to wait for a poll, and each worker sends the oldest message that it can't run to the back of
@@ -33,31 +34,17 @@ type Slots struct {
 	Receivers   int // of each worker, in all its lanes
 }
 
-// rounds returns how often to replay the demand. In a short trace, a few draws decide the long wait, so a single round
-// could be much luckier than most real days.
-func (d *Demand) rounds(slots Slots) int {
-	const enoughJobs, most = 4000, 8
-	if d.atBest || !d.DependsOnLuck(slots) {
-		return 1
-	}
-	return min(max(enoughJobs/max(len(d.jobs), 1), 1), most)
-}
-
-// starts returns each job with the time at which it gets a slot, once for each round. Within a round, these times
-// never fall.
-func (d *Demand) starts(slots Slots, rounds int) iter.Seq2[*Job, float64] {
+// starts returns each job with the time at which it gets a slot. These times never fall.
+func (d *Demand) starts(slots Slots) iter.Seq2[*Job, float64] {
 	return func(yield func(*Job, float64) bool) {
 		receivers := len(d.trace.Receivers)
-		for round := range rounds {
-			p := play{
-				Demand: d, fleet: newFleet(slots, d.scale, receivers, round), keys: map[int32]*keyRows{}, wake: math.Inf(1),
-				slowdown: max(1, d.scale/float64(slots.All)), queue: newQueue(receivers), stranded: make([]int, receivers),
-			}
-			p.fleet.isLucky = d.atBest
-			for p.advance() {
-				if !p.startFetched(yield) || !p.startQueued(yield) {
-					return
-				}
+		p := play{
+			Demand: d, fleet: newFleet(slots, d.scale, receivers), keys: map[int32]*keyRows{}, wake: math.Inf(1),
+			slowdown: max(1, d.scale/float64(slots.All)), queue: newQueue(receivers),
+		}
+		for p.advance() {
+			if !p.startQueued(yield) {
+				return
 			}
 		}
 	}
@@ -75,9 +62,6 @@ type play struct {
 	queue            queue
 	wake             float64 // when a pause begins or ends, if nothing else happens before
 	running, delayed ends
-	looks            ends      // of workers at the messages that wait beside their spare slots
-	stranded         []int     // those messages, by receiver
-	changed          int32     // the worker of the last end or look
 	meanRuns         []float64 // by receiver; nil until they are needed
 }
 
@@ -100,15 +84,12 @@ func (p *play) advance() bool {
 		arrival = p.jobs[p.arrived].ready
 	}
 	switch {
-	case p.looks.first() < min(p.wake, arrival, p.delayed.first(), p.running.first()):
-		look := p.looks.pop()
-		p.now, p.changed = look.at, look.worker
 	case p.wake < min(arrival, p.delayed.first(), p.running.first()):
 		p.now = p.wake
 	case len(p.running) > 0 && p.running[0].at <= min(arrival, p.delayed.first()):
 		run := p.running.pop()
 		job := &p.jobs[run.job]
-		p.now, p.changed = run.at, run.worker
+		p.now = run.at
 		p.fleet.end(run.worker, job.Receiver, p.sharedKey(job), duration(job.Run), p.now)
 		if key := p.keys[job.Key]; key != nil {
 			key.claimed, key.aside = key.claimed-1, key.aside[:max(0, len(key.aside)-1)]
@@ -126,7 +107,7 @@ func (p *play) advance() bool {
 		i := int32(p.arrived)
 		p.now, p.arrived = arrival, p.arrived+1
 		if job := &p.jobs[i]; job.Key == 0 {
-			p.queue.add(job.Receiver, i, p.now)
+			p.queue.add(job.Receiver, i)
 		} else {
 			key := p.rowsOf(job)
 			key.held = append(key.held, i)
@@ -167,7 +148,7 @@ func (p *play) claim(key *keyRows) {
 		for ; len(*rows) > 0 && key.claimed < max(1, key.most-len(key.aside)); key.claimed++ {
 			i := (*rows)[0]
 			*rows = (*rows)[1:]
-			p.queue.add(p.jobs[i].Receiver, i, p.now)
+			p.queue.add(p.jobs[i].Receiver, i)
 		}
 	}
 }
@@ -180,13 +161,7 @@ func (p *play) startQueued(yield func(*Job, float64) bool) bool {
 			return true
 		}
 		job := &p.jobs[i]
-		first := p.race(job)
-		if first < 0 {
-			first = p.fleet.next
-		} else if p.strands(i, first, othersWait) {
-			continue
-		}
-		worker, fits, again := p.fleet.choose(first, job.Receiver, p.sharedKey(job), duration(job.Run), p.now)
+		worker, fits, again := p.fleet.choose(job.Receiver, p.sharedKey(job), duration(job.Run), p.now)
 		if worker < 0 {
 			releases := !p.atBest && p.queue.wasPaused(job.Receiver)
 			if p.wake = min(p.wake, again); !othersWait && !releases {
@@ -203,11 +178,19 @@ func (p *play) startQueued(yield func(*Job, float64) bool) bool {
 			}
 			continue
 		}
+		if !fits && (p.atBest || (!othersWait && !p.otherKeysWait(job))) {
+			p.wake = min(p.wake, again)
+			return true
+		}
 		p.queue.remove(job.Receiver)
 		if !p.take(i, worker, fits, yield) {
 			return false
 		}
 	}
+}
+
+func (p *play) otherKeysWait(job *Job) bool {
+	return slices.ContainsFunc(p.queue.receivers[job.Receiver].jobs, func(other queued) bool { return p.jobs[other.job].Key != job.Key })
 }
 
 // take starts a job, or delays it if its key doesn't fit. It returns false if yield does.

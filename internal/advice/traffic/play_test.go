@@ -22,7 +22,7 @@ func TestAnAnswerAssumesTheWorstOfAPauseButAComparisonDoesNot(t *testing.T) {
 	if most < least+1 {
 		t.Errorf("the p99 wait is %g s at best and %g s at worst, want at least a second more", least, most)
 	}
-	for job, start := range best.starts(slots, 1) {
+	for job, start := range best.starts(slots) {
 		for i := range trace.Jobs {
 			if trace.Jobs[i].delivery == job.delivery {
 				trace.Jobs[i].Waited = start - job.Due
@@ -38,7 +38,7 @@ func TestReleasedJobsStayAheadOfTheBacklogInTheDatabase(t *testing.T) {
 	t.Parallel()
 	q := newQueue(1)
 	for job := range int32(7) {
-		q.add(0, job, 0)
+		q.add(0, job)
 	}
 	q.sendBack(0, 2, 5)
 	var order []int32

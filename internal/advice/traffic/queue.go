@@ -21,7 +21,6 @@ type receiverQueue struct {
 type queued struct {
 	job   int32
 	place int
-	since float64
 }
 
 func newQueue(receivers int) queue {
@@ -32,12 +31,12 @@ func newQueue(receivers int) queue {
 	return q
 }
 
-func (q *queue) add(receiver, job int32, now float64) {
+func (q *queue) add(receiver, job int32) {
 	r := &q.receivers[receiver]
 	if len(r.jobs) == 0 {
 		q.waiting = append(q.waiting, receiver)
 	}
-	r.jobs, q.added = append(r.jobs, queued{job, q.added, now}), q.added+1
+	r.jobs, q.added = append(r.jobs, queued{job, q.added}), q.added+1
 }
 
 // first returns the job at the front or -1, whether other receivers wait behind it, and when the next pause ends.
@@ -56,9 +55,6 @@ func (q *queue) first(now float64) (job int32, othersWait bool, resumeAt float64
 	return first.job, othersWait, resumeAt
 }
 
-// since returns when the first job of a receiver that has some was added.
-func (q *queue) since(receiver int32) float64 { return q.receivers[receiver].jobs[0].since }
-
 // remove takes a receiver's first job out.
 func (q *queue) remove(receiver int32) {
 	r := &q.receivers[receiver]
@@ -73,10 +69,6 @@ func (q *queue) remove(receiver int32) {
 func (q *queue) pause(receiver int32, until float64) {
 	r := &q.receivers[receiver]
 	r.pausedUntil, r.wasPaused = until, true
-}
-
-func (q *queue) isPaused(receiver int32, now float64) bool {
-	return q.receivers[receiver].pausedUntil > now
 }
 
 func (q *queue) wasPaused(receiver int32) bool { return q.receivers[receiver].wasPaused }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/waybill-go/waybill/internal/base/share"
 )
 
 // never is the longest wait that is reported, as in package sizing.
@@ -13,14 +11,14 @@ const never = 100 * 365 * 24 * 3600
 
 // Meets reports whether a share of the deliveries starts within a wait.
 func (d *Demand) Meets(slots Slots, share, wait float64) bool {
-	counted, rounds := 0, d.rounds(slots)
+	counted := 0
 	for i := range d.jobs {
 		if d.jobs[i].counts() {
-			counted += rounds
+			counted++
 		}
 	}
 	mayBeLate := counted - rank(counted, share)
-	for job, start := range d.starts(slots, rounds) {
+	for job, start := range d.starts(slots) {
 		if job.counts() && start-job.Due > wait {
 			if mayBeLate--; mayBeLate < 0 {
 				return false
@@ -28,28 +26,6 @@ func (d *Demand) Meets(slots Slots, share, wait float64) bool {
 		}
 	}
 	return d.coarseQuantile(d.coarse(slots), share) <= wait
-}
-
-// IsCloseCall reports whether bad luck uses up more than half of the deliveries that may be late. It only counts those
-// that are late as soon as workers delay them twice, because the long wait then jumps far beyond the goal if a real
-// queue is a little less fair than the replay.
-func (d *Demand) IsCloseCall(slots Slots, confidence, wait float64) bool {
-	isAtRisk := func(job Job) bool {
-		return job.counts() && d.sharedKey(&job) != 0 && 2*share.KeyDelay(duration(job.Run)).Seconds() > wait
-	}
-	if !slices.ContainsFunc(d.jobs, isAtRisk) {
-		return false
-	}
-	late := func(d *Demand) (n float64) {
-		rounds := d.rounds(slots)
-		for job, start := range d.starts(slots, rounds) {
-			if start-job.Due > wait && isAtRisk(*job) {
-				n++
-			}
-		}
-		return n / float64(rounds)
-	}
-	return late(d)-late(d.AtBest()) > (1-confidence)*float64(len(d.jobs))/2
 }
 
 // Waits is the result of a replay.
@@ -66,7 +42,7 @@ func (d *Demand) Waits(slots Slots, share float64) (w Waits) {
 		}
 	}
 	waits := make([]float64, 0, len(d.jobs))
-	for job, start := range d.starts(slots, d.rounds(slots)) {
+	for job, start := range d.starts(slots) {
 		if job.counts() {
 			waits = append(waits, start-job.Due)
 			note(job.Due, start-job.Due)
@@ -102,16 +78,16 @@ func (t *Trace) Compare(slots Slots, share, from float64) Comparison {
 func (t *Trace) compare(slots Slots, share, from float64, leftOut []Period) Comparison {
 	d := t.asItHappened()
 	c := d.compare(slots, share, from, leftOut)
-	if c.Replayed > c.Measured && d.DependsOnLuck(slots) {
-		c.Replayed = min(c.Replayed, max(c.Measured, d.AtBest().compare(slots, share, from, leftOut).Replayed))
+	if c.Replayed > c.Measured {
+		d.atBest = true
+		c.Replayed = min(c.Replayed, max(c.Measured, d.compare(slots, share, from, leftOut).Replayed))
 	}
 	return c
 }
 
 func (d *Demand) compare(slots Slots, share, from float64, leftOut []Period) Comparison {
 	var measured, replayed []float64
-	rounds := d.rounds(slots)
-	for job, start := range d.starts(slots, rounds) {
+	for job, start := range d.starts(slots) {
 		if !job.counts() || job.Due < from ||
 			slices.ContainsFunc(leftOut, func(p Period) bool { return p.overlaps(Period{job.Due, job.start()}) }) {
 			continue
@@ -122,7 +98,7 @@ func (d *Demand) compare(slots Slots, share, from float64, leftOut []Period) Com
 		}
 		measured, replayed = append(measured, job.Waited), append(replayed, wait)
 	}
-	return Comparison{len(measured) / rounds, quantile(measured, share), quantile(replayed, share)}
+	return Comparison{len(measured), quantile(measured, share), quantile(replayed, share)}
 }
 
 // Course divides the trace into steps of a width. It returns the arrivals per second and the largest backlog of each.
@@ -131,7 +107,7 @@ func (d *Demand) Course(slots Slots, width float64) (arrivals, backlog []float64
 	arrivals, backlog = make([]float64, steps), make([]float64, steps)
 	stepOf := func(at float64) int { return min(steps-1, max(0, int(at/width))) }
 	dues, starts := make([]float64, 0, len(d.jobs)), make([]float64, 0, len(d.jobs))
-	for job, start := range d.starts(slots, 1) {
+	for job, start := range d.starts(slots) {
 		dues, starts = append(dues, job.Due), append(starts, start)
 		if d.minutes == nil && job.Due >= 0 {
 			arrivals[stepOf(job.Due)] += d.scale / width

@@ -24,15 +24,12 @@ import (
 // The order of goroutines changes a result a little, so the short sample only has seeds that aren't close to a limit. It
 // has each kind of outage.
 //
-// Beyond the soak's range, two seeds are known to fail. In 107 (local queues with several busy receivers), the advised
-// workers miss the goal. In 42 (OnMany with growth and an outage), the planner says that no number is enough, although
-// four workers are. Seed 0 has the same setup as 107, and misses its goal in about one run of 16, because the replay doesn't
-// model a queue for each process.
+// Beyond the soak's range, seed 42 (OnMany with growth and an outage) is known to fail: the planner says that no number
+// is enough, although four workers are.
 var seeds = flag.String("seeds", soak.Size("4,10,12,13,16,18,23,31", "0-39"), "seeds and ranges, such as 7,20-29")
 
 // wasteful has the seeds that are known to get too many workers, with the reason. They still have to meet their goal.
 var wasteful = map[int]string{
-	11: "more workers hardly shorten a busy key's wait, so a single run with fewer can meet the goal by luck",
 	32: "the planner lets each burst grow with the traffic, but this scenario's additional jobs arrive independently",
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -33,7 +32,7 @@ type lane struct {
 	*scenario
 	t     *testing.T
 	store *sqlite.Store
-	queue *sharedQueue
+	queue sharedQueue
 	began time.Time
 
 	mu    sync.Mutex
@@ -45,7 +44,7 @@ type lane struct {
 
 func newLane(t *testing.T, s *scenario) *lane {
 	l := &lane{
-		scenario: s, t: t, queue: &sharedQueue{random: rand.New(rand.NewPCG(1, 1))},
+		scenario: s, t: t, queue: make(sharedQueue, 10*len(s.jobs)),
 		waits: map[int]time.Duration{}, ran: map[int]bool{}, done: map[int]bool{},
 	}
 	reg := waybill.NewRegistry()

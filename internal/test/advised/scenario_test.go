@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/share"
 )
 
 // scenario is a lane with its traffic.
@@ -65,11 +64,8 @@ var features = []struct {
 	{"idle receivers", func(s *scenario, _ *receiver, _ float64, _ *rand.Rand) {
 		s.receivers = append(s.receivers, receiver{}, receiver{})
 	}},
-	{"dominant key", func(s *scenario, r *receiver, _ float64, random *rand.Rand) {
+	{"dominant key", func(_ *scenario, r *receiver, _ float64, random *rand.Rand) {
 		r.keys, r.main = 20, pick(random, 0.7, 1)
-		// A row is delayed if it happens to reach a worker in which its key has no room. With a goal that leaves no time for
-		// that, the luck of four rows would decide the test.
-		s.goal = max(s.goal, 3*share.KeyDelay(r.run))
 	}},
 	{"OnMany", func(s *scenario, r *receiver, busy float64, random *rand.Rand) {
 		r.many, r.keys, r.run = true, int(pick(random, 0.5, 1)*busy)+1, min(r.run, s.goal/3)
