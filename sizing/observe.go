@@ -34,7 +34,7 @@ type Observed struct {
 	// LowerBound is true if the queue was often empty, or if workers settled only what arrived.
 	// Then they may settle more rows than Load.Drain.
 	LowerBound bool    `json:"drain_is_lower_bound"`
-	Busy       float64 `json:"busy_seconds"`        // in which the queue was never empty
+	Busy       float64 `json:"busy_seconds"`        // in which work was waiting for a slot
 	Arrivals   float64 `json:"arrivals_per_second"` // the steady rate, even if LowerBound is true
 	Runs       int     `json:"runs"`
 	RunP99     float64 `json:"run_p99_seconds"`
@@ -170,13 +170,26 @@ const (
 )
 
 // busyPeriods returns the periods in which at least one row waited in the queue.
+//
+// The queue in memory only accepts what can start. So if a receiver has a backlog that no limit explains, its waits in the
+// database count too, but only for their last two run times, because a longer time without a start can be a pause.
 func (o *Observed) busyPeriods(r Running) (joined []period) {
 	var all []period
 	if o.Queued > 0 && o.OldestWait > 0 {
 		all = append(all, period{r.Now.Add(-seconds(o.OldestWait)), r.Now})
 	}
+	isBehind := map[string]bool{}
+	for _, count := range r.Counts {
+		if count.Status == waybill.Pending && int(count.Rows-count.Later) > r.Slots && !count.Oldest.IsZero() {
+			isBehind[count.Receiver] = r.Now.Sub(count.Oldest) > smallBacklog
+		}
+	}
 	for _, attempt := range r.Attempts {
-		if from := attempt.EnqueuedAt.Add(arrival); attempt.TakenAt.After(from) {
+		from := attempt.EnqueuedAt
+		if isBehind[attempt.Receiver] {
+			from = clock.EarliestSet(from, clock.Latest(attempt.DueAt, attempt.TakenAt.Add(-2*o.Load.Run)))
+		}
+		if from = from.Add(arrival); attempt.TakenAt.After(from) {
 			all = append(all, period{from, attempt.TakenAt})
 		}
 	}

@@ -157,3 +157,31 @@ func TestRecurringBurstsAreTraffic(t *testing.T) {
 		wantNear(t, "arrivals", Observe(l.Running).Arrivals, 4, 0.25)
 	}
 }
+
+// A run of 4 s starts every second, except during a pause of five minutes. No message ever waits in the queue.
+func TestABacklogInTheDatabaseShowsTheDrain(t *testing.T) {
+	t.Parallel()
+	due := time.Unix(1e9, 0)
+	r := Running{Slots: 10}
+	for i := range 200 {
+		taken := due.Add(time.Duration(i+i/100*300) * time.Second)
+		r.Now = taken.Add(4 * time.Second)
+		r.Attempts = append(r.Attempts, store.Attempt{Receiver: "a", DueAt: due, EnqueuedAt: taken, TakenAt: taken, EndedAt: r.Now})
+	}
+	for name, c := range map[string]struct {
+		pending  store.Count
+		measures bool
+	}{
+		"its own backlog":           {store.Count{Receiver: "a", Rows: 100, Oldest: due}, true},
+		"another receiver's":        {store.Count{Receiver: "b", Rows: 100, Oldest: due}, false},
+		"a few rows within a limit": {store.Count{Receiver: "a", Rows: 3, Oldest: due}, false},
+		"scheduled rows":            {store.Count{Receiver: "a", Rows: 100, Later: 99, Oldest: due}, false},
+		"a new burst":               {store.Count{Receiver: "a", Rows: 100, Oldest: r.Now}, false},
+	} {
+		c.pending.Status = waybill.Pending
+		r.Counts = []store.Count{c.pending}
+		if o := Observe(r); o.LowerBound == c.measures || (c.measures && (o.Load.Drain < 0.95 || o.Load.Drain > 1.05)) {
+			t.Errorf("%s: got a drain of %g, as a lower bound: %t", name, o.Load.Drain, o.LowerBound)
+		}
+	}
+}
