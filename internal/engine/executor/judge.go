@@ -37,6 +37,7 @@ type result struct {
 	next      int           // only for the first one: the most events that the key's next call may have
 	aside     time.Duration // how long an undecided one lets later ones go first
 	keyWaits  time.Duration // only for an undecided first one: how long the others of its key wait
+	rejoins   bool          // only for the first one: see calls.Ending
 	blameless bool          // it is undecided because of a stop, a cancel or the database, and not because of an error
 }
 

@@ -16,6 +16,8 @@ import (
 const (
 	// asideBackoffs limits how many backoffs the events of a failed call sit out during an outage.
 	asideBackoffs = 8
+	// headStart is how long the earlier events of a call leave the line for one that is tried alone.
+	headStart = 500 * time.Millisecond
 	// timeoutShare is how much of the timeout a call should use after its size has been limited.
 	timeoutShare = 0.9
 )
@@ -33,6 +35,7 @@ func (j judge) divide(r *run, whole result, v verdict) []result {
 			results[i].expires = whole.expires.Add(results[i].delivery.DueAt.Sub(whole.delivery.DueAt))
 		}
 	}
+	results[0].rejoins = v.rejoins
 	switch f, isDown := whole.failure, v.action == stepAside; {
 	case c.failures != nil:
 		j.divideByReport(receiver, c.failures, whole.outcome, results)
@@ -58,9 +61,8 @@ func (j judge) divide(r *run, whole result, v verdict) []result {
 	case v.action == repeat:
 		limitAll(results, receiver.MaxEvents) // which marks them as being in doubt
 		results[0].failure, results[0].keyWaits = f, v.pause
-	case v.action == tryOne:
-		limitAll(results, receiver.MaxEvents-1)
-		results[0].failure, results[0].keyWaits, results[0].limit = f, v.pause, 1
+	case v.action == tryFirst, v.action == tryLast:
+		j.tryAlone(receiver, f, v, results)
 	default:
 		results[0].keyWaits = v.pause
 		j.split(receiver, f, results)
@@ -113,13 +115,27 @@ func limitAll(results []result, limit int) {
 	}
 }
 
+// tryAlone lets one event of a failed call run before the others.
+func (j judge) tryAlone(receiver *waybill.Receiver, f *failure, v verdict, results []result) {
+	limitAll(results, receiver.MaxEvents-1)
+	results[0].failure, results[0].keyWaits = f, v.pause
+	chosen := &results[0]
+	if v.action == tryLast {
+		for i := range results {
+			results[i].aside = v.pause + min(headStart, receiver.Backoff.Step(1))
+		}
+		chosen = &results[len(results)-1]
+	}
+	chosen.limit, chosen.aside = 1, 0
+}
+
 // stepAside is for a call that has failed while its destination seems to be down. Its events stay together, and let later
 // ones go first, because a long run of bad events looks just like an outage. They wait for about half of the outage so
 // far, as their backoffs would have.
 func (j judge) stepAside(backoff waybill.Backoff, f *failure, v verdict, results []result) {
 	first, wait := &results[0], backoff.Step(1)
 	for i := range results {
-		results[i].aside = max(wait, min(first.endedAt().Sub(v.since)/2, asideBackoffs*wait, backoff.Max))
+		results[i].aside = max(min(wait, longPause), min(first.endedAt().Sub(v.since)/2, asideBackoffs*wait, backoff.Max))
 	}
 	first.failure, first.keyWaits = f, v.pause
 }

@@ -212,10 +212,10 @@ func TestJudgeFollowsTheVerdict(t *testing.T) {
 		first, others string
 	}{
 		"repeat":                  {some, verdict{action: repeat, pause: time.Second}, 0, "pending doubt key:1s max:100", "- max:100"},
-		"tryOne":                  {some, verdict{action: tryOne}, 0, "pending doubt max:1", "- max:99"},
+		"tryFirst":                {some, verdict{action: tryFirst}, 0, "pending doubt max:1", "- max:99"},
 		"halve":                   {unavailable, verdict{action: halve}, 0, "pending doubt max:2", "- max:2"},
 		"halve later":             {some, verdict{action: halve, pause: time.Second}, 0, "pending doubt key:1s max:2", "- max:2"},
-		"down":                    {some, downFor(0), 0, "pending doubt aside:10s", "- aside:10s"},
+		"down":                    {some, downFor(0), 0, "pending doubt aside:2s", "- aside:2s"},
 		"down for a while":        {some, downFor(time.Minute), 0, "pending doubt aside:30s", "- aside:30s"},
 		"down for long":           {some, downFor(time.Hour), 0, "pending doubt aside:1m20s", "- aside:1m20s"},
 		"Unavailable":             {unavailable, downFor(0), 0, parked, parked},

@@ -20,7 +20,6 @@ func (e *Executor) recordCall(r *run, results []result) bool {
 			"error", results[i+1].failure.Text)
 	}
 	ending := endingOf(results)
-	ending.Rejoins = r.call.Stage == calls.FirstFailed && !r.call.hasSuccess() && !r.receiver.Flow.Ordered
 	var recorded calls.Outcomes
 	var err error
 	refusals := 0
@@ -54,7 +53,7 @@ func (e *Executor) recordCall(r *run, results []result) bool {
 
 // endingOf leaves out a release and a failure with an event, because those aren't simple acks.
 func endingOf(results []result) calls.Ending {
-	ending := calls.Ending{Outcomes: calls.Outcomes{}, Limited: map[int][]int64{}, NextLimit: results[0].next}
+	ending := calls.Ending{Outcomes: calls.Outcomes{}, Limited: map[int][]int64{}, NextLimit: results[0].next, Rejoins: results[0].rejoins}
 	for _, one := range results {
 		if one.aside > 0 {
 			ending.Aside, ending.AsideUntil = append(ending.Aside, one.delivery.ID), results[0].endedAt().Add(one.aside)

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -16,9 +17,10 @@ import (
 
 // verdict is what follows from a run of an OnMany receiver, beyond its outcome.
 type verdict struct {
-	action action
-	pause  time.Duration // how long the key waits before its next call
-	since  time.Time     // when the outage began, or for spare, the delivery's last call; by the database's clock
+	action  action
+	pause   time.Duration // how long the key waits before its next call
+	since   time.Time     // when the outage began, or for spare, the delivery's last call; by the database's clock
+	rejoins bool          // see calls.Ending
 }
 
 type action int
@@ -26,7 +28,8 @@ type action int
 const (
 	asReturned action = iota // the outcome says it all
 	repeat                   // the call runs again as it is
-	tryOne                   // its first event runs alone, to show whether the destination works
+	tryFirst                 // its first event runs alone, to show whether the destination works
+	tryLast                  // the same with its last one, because bad events often come in a row
 	halve                    // the destination works, so an event is bad or the call is too large
 	stepAside                // the destination seems to be down, so the events wait together, and let later ones go first
 	spare                    // a delivery has failed alone, but keeps its last attempt
@@ -35,12 +38,12 @@ const (
 
 const (
 	// A key pauses for longer once its destination seems to be busy, but never for longer than its backoff.
-	shortPause, longPause = time.Second, 2 * time.Second
+	shortPause, longPause, busyPause = time.Second, 2 * time.Second, 10 * time.Second
 	// An event that a split has left alone keeps its last attempt for one backoff, or for spareBackoffs while nothing
 	// succeeds. By default, outageBackoffs outlast a rate limit that is reset each minute.
 	spareBackoffs, outageBackoffs = 8, 32
-	// busyPatience replaces those while the destination is known to refuse good events.
-	busyPatience = time.Hour
+	// busyPatience replaces those while the destination seems to refuse good events.
+	busyPatience = 5 * time.Minute
 )
 
 // weigh takes note of a run, and returns its verdict. d is r.delivery, or a copy.
@@ -56,15 +59,25 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) verdict {
 		return verdict{}
 	case c == nil:
 		return e.weighSingle(r.receiver, d, o, seen)
-	case seen.downSince.IsZero():
-		return weighCall(c.Stage, o.failure, seen, r.receiver.Backoff.Step(1))
-	case !seen.endsRound || o.failure.Deferred: // package outage decides when deferred ones return
-		return verdict{action: stepAside, since: seen.downSince}
-	case c.Stage == calls.FirstFailed:
-		return verdict{action: stepAside, since: seen.downSince, pause: r.receiver.Backoff.Wait(1, e.judge.random())}
-	default: // it isn't an outage if every call just has a bad event
-		return verdict{action: tryOne, pause: r.receiver.Backoff.Wait(1, e.judge.random())}
 	}
+	stage, isDown := c.stage(o.failure), !seen.downSince.IsZero()
+	v := weighCall(stage, o.failure, seen, r.receiver.Backoff.Step(1))
+	if isDown {
+		v = weighOutage(stage, o.failure, seen, r.receiver.Backoff.Wait(1, e.judge.random()))
+	}
+	v.rejoins = stage == calls.OneFailed && !seen.hasBadEvents && (isDown || seen.hasRefused)
+	return v
+}
+
+// weighOutage tests again after every other round, because it isn't an outage if each call just has a bad event.
+func weighOutage(stage calls.Stage, f *failure, seen findings, backoff time.Duration) verdict {
+	switch {
+	case !seen.endsRound || f.Deferred: // package outage decides when deferred ones return
+		return verdict{action: stepAside, since: seen.downSince}
+	case stage == calls.OneFailed:
+		return verdict{action: stepAside, since: seen.downSince, pause: backoff}
+	}
+	return verdict{action: tryLast, pause: backoff}
 }
 
 // weighCall is for a failed call whose destination isn't known to be down.
@@ -72,22 +85,24 @@ func weighCall(stage calls.Stage, f *failure, seen findings, backoff time.Durati
 	var pause time.Duration
 	switch {
 	case seen.hasBadEvents:
-	case seen.isBusy, stage == calls.FirstFailed:
+	case seen.isBusy, stage == calls.OneFailed:
 		pause = min(longPause, backoff)
 	case stage == calls.Untested:
 		pause = min(shortPause, backoff)
 	}
 	switch {
-	case stage == calls.FirstFailed:
+	case stage == calls.OneFailed:
 		return verdict{action: repeat, pause: pause}
 	case f.timedOut: // it has waited already, and each step of a test would take another timeout
 		return verdict{action: halve}
 	case stage == calls.Untested && !seen.hasBadEvents:
 		return verdict{action: repeat, pause: pause}
 	case stage == calls.Repeated && seen.isBusy && seen.failedCalls <= 2: // the pause may just have been too short
-		return verdict{action: repeat, pause: backoff}
+		return verdict{action: repeat, pause: min(backoff, busyPause)}
+	case stage == calls.Repeated && seen.failedTests > 0:
+		return verdict{action: tryLast}
 	case stage == calls.Repeated:
-		return verdict{action: tryOne}
+		return verdict{action: tryFirst}
 	}
 	return verdict{action: halve, pause: pause}
 }
@@ -100,12 +115,14 @@ func (e *Executor) weighSingle(receiver *waybill.Receiver, d *waybill.Delivery, 
 	ctx, cancel := context.WithTimeout(e.runs, d.Lease/20)
 	defer cancel()
 	split, err := calls.LastSplit(ctx, e.store, d.ID)
-	if err != nil || split.At.IsZero() {
-		return verdict{}
+	if seen.isBusy || !seen.downSince.IsZero() { // it may just have been the last of a backlog
+		split.At = cmp.Or(split.At, d.DueAt)
 	}
 	backoff := receiver.Backoff.Step(1)
 	var until time.Time
 	switch {
+	case err != nil, split.At.IsZero():
+	case split.At.Equal(seen.succeededAt): // its last call has blamed it with Except
 	case seen.hasRefused:
 		until = split.At.Add(busyPatience)
 	case !seen.downSince.IsZero():
@@ -125,4 +142,14 @@ func (c *call) hasSuccess() bool {
 	return c != nil && c.failures != nil && len(c.failures) <= len(c.Followers)
 }
 
-func (c *call) isRepeated() bool { return c != nil && c.Stage == calls.Repeated }
+// stage only counts a deferred event as a failed test if the others are deferred too. A receiver that defers has shown that
+// it can tell a busy destination from a bad event.
+func (c *call) stage(f *failure) calls.Stage {
+	switch {
+	case c.Stage != calls.OneDeferred:
+		return c.Stage
+	case f.Deferred:
+		return calls.OneFailed
+	}
+	return calls.Halved
+}

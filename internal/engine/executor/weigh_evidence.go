@@ -15,9 +15,9 @@ const (
 	outageAfter = 2
 	// callsPerRound is how many calls of a key may fail in a row during an outage before the key rests.
 	callsPerRound = 8
-	// busyBackoffs is how long a worker remembers that a destination has refused good events.
+	// busyBackoffs is for how long a worker treats a destination as busy after it has refused good events.
 	busyBackoffs = 8
-	// forgetAfter is how long it relies on the result of a test.
+	// forgetAfter is how long it relies on anything else that it has found out.
 	forgetAfter = time.Minute
 )
 
@@ -30,84 +30,96 @@ type evidence struct {
 
 // trail is the evidence for a key or a receiver.
 type trail struct {
-	failedAt, succeededAt, badEventAt      time.Time
-	refusedAt                              time.Time    // when a failure last turned out to be the destination's
-	busyAt                                 [2]time.Time // the last two times that it was a whole call's failure
-	failingSince                           time.Time    // zero after a success
+	streak
+	failedAt, succeededAt         time.Time // the last failure of a whole call, and the last success
+	refusedAt, busyAt, badEventAt time.Time // see findings
+	hasTimedOut                   bool      // since the last success of a call without a limit
+}
+
+// streak is the failures since the last success.
+type streak struct {
+	began                                  time.Time
 	failedCalls, failedTests, callsInRound int
-	hasTimedOut                            bool // since the last success of a call without a limit
 }
 
 // findings is what the evidence says about the key of a run.
 type findings struct {
-	hasRefused            bool      // the destination has recently accepted events that it had refused before
-	isBusy                bool      // it has done so repeatedly
-	hasBadEvents          bool      // it isn't busy, and a recent test has blamed the events
-	downSince             time.Time // zero unless it seems to be down, for this key or for all
-	endsRound             bool      // during an outage, the key has run out of events or has had its callsPerRound
-	hasTimedOut           bool
-	failedCalls           int       // since the last success
-	failedAt, succeededAt time.Time // the last failure of a whole call, and the last success
+	trail
+	hasRefused   bool      // a recent failure may have been the destination's
+	isBusy       bool      // it has just accepted events that it had kept refusing
+	hasBadEvents bool      // it isn't busy, and a recent test has blamed the events
+	downSince    time.Time // zero unless it seems to be down, for this key or for all
+	endsRound    bool      // during an outage, the key has run out of events or has had its callsPerRound
 }
 
 // note adds a run to the evidence.
 func (ev *evidence) note(r *run, d *waybill.Delivery, o outcome) (seen findings) {
 	ev.mu.Lock()
 	defer ev.mu.Unlock()
-	c, ended := r.call, d.ClaimedAt.Add(o.took)
-	if ended.Sub(ev.sweptAt).Abs() > time.Hour {
+	c, ended, backoff := r.call, d.ClaimedAt.Add(o.took), r.receiver.Backoff.Step(1)
+	isWithin := func(at time.Time, length time.Duration) bool { return ended.Sub(at).Abs() < length }
+	if !isWithin(ev.sweptAt, time.Hour) {
 		maps.DeleteFunc(ev.of, func(_ receiverKey, t *trail) bool { return t.failedAt.Before(ev.sweptAt) })
 		ev.sweptAt = ended
 	}
-	busyFor := min(busyBackoffs*max(r.receiver.Backoff.Step(1), longPause), forgetAfter)
-	isRecent := func(at time.Time) bool { return ended.Sub(at).Abs() < busyFor }
-	var t *trail
-	for _, key := range []receiverKey{{d.Receiver, ""}, {d.Receiver, d.Target}} {
-		t = cmp.Or(ev.of[key], &trail{})
-		if o.failure != nil || c.isRepeated() { // there can be millions of keys without failures
-			ev.of[key] = t
+	all, own := ev.trailOf(receiverKey{d.Receiver, ""}, o), ev.trailOf(receiverKey{d.Receiver, d.Target}, o)
+	for _, t := range []*trail{all, own} {
+		if !isWithin(t.failedAt, forgetAfter+2*backoff+o.took) {
+			t.streak = streak{}
 		}
-		t.add(r, d, o)
+		if o.kind == succeeded || c.hasSuccess() {
+			t.addSuccess(c, d, own.failedCalls > 0 && t.failedTests >= outageAfter, backoff)
+		} else if c != nil && o.kind == failed && o.failure.mayBeOutage() {
+			t.addFailure(c.stage(o.failure), d.ClaimedAt, ended)
+		}
 		if t.failedTests >= outageAfter {
-			seen.downSince = t.failingSince
+			seen.downSince = t.began
 		}
-		seen.hasRefused, seen.isBusy = seen.hasRefused || isRecent(t.refusedAt), seen.isBusy || isRecent(t.busyAt[1])
+		seen.hasRefused = seen.hasRefused || isWithin(t.refusedAt, forgetAfter)
+		seen.isBusy = seen.isBusy || isWithin(t.busyAt, min(busyBackoffs*max(backoff, longPause), forgetAfter))
 	}
 	if c != nil && !seen.downSince.IsZero() {
-		t.callsInRound++
-		if seen.endsRound = c.HasAll || t.callsInRound == callsPerRound; seen.endsRound {
-			t.callsInRound = 0
-		}
+		own.callsInRound++
+		seen.endsRound = c.HasAll || own.callsInRound == callsPerRound
 	}
-	seen.hasBadEvents = ended.Sub(t.badEventAt).Abs() < forgetAfter && !seen.isBusy
-	seen.hasTimedOut, seen.failedAt, seen.succeededAt = t.hasTimedOut, t.failedAt, t.succeededAt
-	seen.failedCalls = t.failedCalls
+	if seen.endsRound {
+		own.callsInRound = 0
+	}
+	own.hasTimedOut = own.hasTimedOut || (o.failure != nil && o.failure.timedOut)
+	seen.trail, seen.hasBadEvents = *own, isWithin(own.badEventAt, forgetAfter) && !seen.isBusy
 	return seen
 }
 
-func (t *trail) add(r *run, d *waybill.Delivery, o outcome) {
-	c, ended := r.call, d.ClaimedAt.Add(o.took)
-	if d.ClaimedAt.Sub(t.failedAt).Abs() > forgetAfter+2*r.receiver.Backoff.Step(1) {
-		t.failingSince, t.failedTests = time.Time{}, 0
+// trailOf only keeps the trails of keys that have had failures, because there can be millions of others.
+func (ev *evidence) trailOf(key receiverKey, o outcome) *trail {
+	t := cmp.Or(ev.of[key], &trail{})
+	if o.failure != nil {
+		ev.of[key] = t
 	}
+	return t
+}
+
+// addSuccess doesn't blame the destination if new events succeed right after a failure, as they do behind bad ones.
+func (t *trail) addSuccess(c *call, d *waybill.Delivery, endsOutage bool, backoff time.Duration) {
+	wasRefused, hasWaited := c != nil && !c.IsNew(), d.ClaimedAt.Sub(t.failedAt) >= backoff
+	isWhole := wasRefused && (c.Stage == calls.Untested || c.Stage == calls.Repeated)
 	switch {
-	case o.kind == succeeded || c.hasSuccess():
-		if c.isRepeated() || t.failedTests >= outageAfter {
-			t.refusedAt, t.busyAt, t.badEventAt = ended, [2]time.Time{ended, t.busyAt[0]}, time.Time{}
-		} else if c == nil && d.Attempt > 1 {
-			t.refusedAt = ended
-		}
-		t.succeededAt, t.failingSince = d.ClaimedAt, time.Time{}
-		t.failedCalls, t.failedTests, t.callsInRound = 0, 0, 0
-		t.hasTimedOut = t.hasTimedOut && (c == nil || c.Limit > 0)
-	case c != nil && o.kind == failed && o.failure.mayBeOutage():
-		t.failedAt, t.failingSince = ended, cmp.Or(t.failingSince, d.ClaimedAt)
-		t.failedCalls++
-		if c.Stage == calls.FirstFailed {
-			t.failedTests++
-		} else if c.Stage == calls.FirstSucceeded {
-			t.badEventAt = ended
-		}
+	case isWhole && t.failedCalls > 1, endsOutage && (wasRefused || hasWaited): // a single failure can be chance
+		t.refusedAt, t.busyAt, t.badEventAt = d.ClaimedAt, d.ClaimedAt, time.Time{}
+	case endsOutage, c == nil && d.Attempt > 1:
+		t.refusedAt = d.ClaimedAt
 	}
-	t.hasTimedOut = t.hasTimedOut || (o.failure != nil && o.failure.timedOut)
+	t.streak, t.succeededAt = streak{}, d.ClaimedAt
+	t.hasTimedOut = t.hasTimedOut && (c == nil || c.Limit > 0)
+}
+
+func (t *trail) addFailure(stage calls.Stage, began, ended time.Time) {
+	t.began, t.failedAt = cmp.Or(t.began, began), ended
+	t.failedCalls++
+	switch stage {
+	case calls.OneFailed:
+		t.failedTests++
+	case calls.OneSucceeded:
+		t.badEventAt = ended
+	}
 }

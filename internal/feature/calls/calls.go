@@ -7,7 +7,7 @@
 // the claim in their mark holds the leader. So a kill leaves nothing to clean up.
 //
 // A row's call_limit is the size of the largest call that it may be part of. It is set when a whole call has failed or was
-// lost, and marks the row as being in doubt, even if it is the receiver's MaxEvents. While the first event of a failed
+// lost, and marks the row as being in doubt, even if it is the receiver's MaxEvents. While one event of a failed
 // call runs alone, the others are limited to one less than that. Together with the old marks, that gives a call's Stage.
 //
 // After the call, one transaction claims the followers and acknowledges them together with the leader (end.go). Their
@@ -55,11 +55,12 @@ func (c Call) IsNew() bool { return c.lastLeader < 0 }
 type Stage int
 
 const (
-	Untested       Stage = iota // nothing, or it hasn't been in one
-	Repeated                    // this call repeats that one
-	FirstFailed                 // that call's first event has run without the others, and is still unfinished
-	FirstSucceeded              // it has finished, and these are all the others
-	Halved                      // this is a part of that call
+	Untested     Stage = iota // nothing, or it hasn't been in one
+	Repeated                  // this call repeats that one
+	OneFailed                 // one event of that call has run without the others, and waits for its next attempt
+	OneDeferred               // it has been deferred instead
+	OneSucceeded              // it has finished, and these are all the others
+	Halved                    // this is a part of that call
 )
 
 // writer changes rows in a transaction.

@@ -27,13 +27,13 @@ type Ending struct {
 	Limited  map[int][]int64 // deliveries, by the most events that their later calls may have
 
 	// These deliveries leave the key's line until AsideUntil, so that those behind them can run first. They come back
-	// together, and without a limit.
+	// together, and without a limit, unless they make way for one that is limited to a call of its own.
 	Aside      []int64
 	AsideUntil time.Time
 
 	NextLimit int // for the key's next call, if deliveries are waiting for one; 0 doesn't limit it
 
-	// Rejoins lets the event that FirstFailed refers to share calls again. The others have failed without it, so it is no more
+	// Rejoins lets the event that OneFailed refers to share calls again. The others have failed without it, so it is no more
 	// suspect than they are, and a busy destination's few accepted requests shouldn't go to single events.
 	Rejoins bool
 }
@@ -85,8 +85,13 @@ func (c Call) arrangeLine(w writer, ending Ending) error {
 			return err
 		}
 	}
-	_, err := w.change(w.sql.stepAside, ending.Aside,
-		named.Args{"leader": c.Leader.DeliveryID, "until": ending.AsideUntil, "size": c.maxEvents})
+	aside := named.Args{"leader": c.Leader.DeliveryID, "until": ending.AsideUntil, "mark": c.Leader.DeliveryID, "size": c.maxEvents}
+	for _, id := range ending.Limited[1] {
+		if !slices.Contains(ending.Aside, id) { // their next Stage depends on it, as if it had been their leader
+			aside["mark"], aside["size"] = id, c.maxEvents-1
+		}
+	}
+	_, err := w.change(w.sql.stepAside, ending.Aside, aside)
 	if err != nil || ending.NextLimit == 0 {
 		return err
 	}

@@ -63,18 +63,19 @@ type gathering struct {
 // candidate is a held row of the leader's key.
 type candidate struct {
 	*waybill.Delivery
-	bytes       int
-	notBefore   time.Time // the event's explicit due time
-	limit       int       // of its own call_limit and the leader's
-	leaderLimit int
-	precedent   int64 // see the statement
-	lastLeader  int64
-	excluded    bool // see the statement
+	bytes               int
+	notBefore           time.Time // the event's explicit due time
+	limit               int       // of its own call_limit and the leader's
+	leaderLimit         int
+	precedent           int64 // see the statement
+	isPrecedentDeferred bool
+	lastLeader          int64
+	excluded            bool // see the statement
 }
 
 func scanCandidate(r scan.Row, c *candidate) error {
 	err := scan.TakenWith(r, &c.Delivery, &c.bytes, scan.Time(&c.notBefore), &c.limit, &c.leaderLimit,
-		&c.lastLeader, &c.precedent, &c.excluded)
+		&c.lastLeader, &c.precedent, &c.isPrecedentDeferred, &c.excluded)
 	c.limit = min(c.limit, c.leaderLimit)
 	return err
 }
@@ -121,10 +122,12 @@ func (g gathering) stage(c candidate) Stage {
 		return Repeated
 	case isWhole || c.precedent < 0:
 		return Untested
+	case c.precedent > 0 && !hasLed && c.isPrecedentDeferred:
+		return OneDeferred
 	case c.precedent > 0 && !hasLed:
-		return FirstFailed
+		return OneFailed
 	case c.leaderLimit == g.receiver.MaxEvents-1:
-		return FirstSucceeded
+		return OneSucceeded
 	}
 	return Halved
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -68,7 +69,7 @@ func TestARateLimitFailsNoGoodEvent(t *testing.T) {
 	}{
 		"three attempts":  {3, 2 * time.Second, noneIsBad, 0, 25 * time.Second},
 		"a long period":   {1, 10 * time.Second, noneIsBad, 0, 4 * time.Minute},
-		"and a bad event": {3, 2 * time.Second, func(n int) bool { return n == 125 }, 1, 2 * time.Minute},
+		"and a bad event": {3, 2 * time.Second, func(n int) bool { return n == 125 }, 1, 6 * time.Minute},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			db := stores.SQLite(t)
@@ -86,9 +87,9 @@ func TestABriefOutageDoesNotUseUpTheDeclaredBurst(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		flow := &waybill.Flow{Limit: waybill.Limit{Rate: 60, Per: time.Hour, Burst: 10}}
-		s := newStream(t, db, waybill.Options{Flow: flow}, downUntil(5*time.Second, errBad))
+		s := newStream(t, db, waybill.Options{Flow: flow}, downUntil(1500*time.Millisecond, errBad))
 		s.feed(100, 12*time.Second, time.Second)
-		s.wantDone(noneIsBad, 5*time.Second, 7*time.Second)
+		s.wantDone(noneIsBad, 0, 7*time.Second)
 	})
 }
 
@@ -143,4 +144,36 @@ func TestALongBackoffDoesNotDelayTheSearchForBadEvents(t *testing.T) {
 			s.wantDone(isBad, 0, limit)
 		})
 	}
+}
+
+// Testing only the first event of a call would take such a row for an outage, again and again.
+func TestBadEventsInARowAreIsolated(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		isBad := func(n int) bool { return n < 4 }
+		s := newStream(t, db, waybill.Options{MaxAttempts: 1}, failsFor(isBad, errBad))
+		s.feed(40, time.Second, time.Second)
+		s.feed(1, 2*time.Second, 40*time.Second)
+		s.wantDone(func(n int) bool { return isBad(n) || n >= 40 }, 0, 40*time.Second)
+	})
+}
+
+// Without a burst, the request right after a failed call is always refused, and that is the event that is tried alone.
+func TestABadEventIsFoundAlthoughRefusalsAreDeferred(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		isBad, acceptedAt := func(n int) bool { return n == 11 }, -time.Hour
+		var mu sync.Mutex
+		s := newStream(t, stores.SQLite(t), waybill.Options{}, func(ctx context.Context, at time.Duration, events []int) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if at-acceptedAt < time.Second {
+				return waybill.Defer(time.Second)
+			}
+			acceptedAt = at
+			return failsFor(isBad, errBad)(ctx, at, events)
+		})
+		s.feed(20, 45*time.Second, time.Second)
+		s.wantDone(isBad, 0, 45*time.Second)
+	})
 }

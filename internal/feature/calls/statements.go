@@ -68,6 +68,8 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
        claimed_by, claimed_at, starts - attempts, COALESCE(` + ofEvent(d.eventBytes) + `, 0), ` + ofEvent(`not_before`) + `,
        COALESCE(call_limit, @size), COALESCE((SELECT call_limit FROM ` + d.delivery + ` WHERE id = @leader), @size),
        COALESCE(leader_id, 0), ` + precedent + `,
+       EXISTS (SELECT 1 FROM ` + d.delivery + `
+                WHERE id = (SELECT leader_id FROM ` + d.delivery + ` WHERE id = @leader) AND deferred_at IS NOT NULL),
        cancelled_at IS NOT NULL OR ` + IsFollower(d.delivery, `d`) + `
        OR CASE WHEN @ordered THEN COALESCE(id > ` + firstUnheld + `, false) ELSE ` + isNewToDoubt + ` END
   FROM (SELECT * FROM ` + pending + d.heldAfter + ` LIMIT @page) AS d
@@ -98,12 +100,11 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 
 		limitNext: d.update(`call_limit = @size`, `status <> 'claimed' AND COALESCE(call_limit > @size, true)`, sqldb.SkipLocked),
 
-		// Without its mark, the row can lead new events too.
-		rejoin: d.update(`call_limit = @size, leader_id = NULL`,
-			`status <> 'claimed' AND call_limit = 1 AND starts = attempts`, sqldb.SkipLocked),
+		rejoin: d.update(`call_limit = @size`, `status <> 'claimed' AND call_limit = 1 AND starts = attempts`, sqldb.SkipLocked),
 
 		// Claims don't search the past for rows that have become due.
-		stepAside: d.update(`available_at = CASE WHEN @until > `+d.now+` THEN @until ELSE `+d.now+` END, call_limit = @size`,
+		stepAside: d.update(`available_at = CASE WHEN @until > `+d.now+` THEN @until ELSE `+d.now+` END,
+       call_limit = @size, leader_id = @mark`,
 			`status <> 'claimed' AND leader_id = @leader`, sqldb.AwaitLocked),
 
 		keyless: `

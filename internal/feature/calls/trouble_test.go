@@ -32,8 +32,14 @@ type stream struct {
 }
 
 type streamCall struct {
-	at   time.Duration
-	size int
+	at    time.Duration
+	size  int
+	first int // event
+	err   error
+}
+
+func (c streamCall) String() string {
+	return fmt.Sprintf("%.1fs:%d+%d:%t", c.at.Seconds(), c.first, c.size-1, c.err == nil)
 }
 
 // newStream starts a process. Each call takes 100 ms before run decides its result.
@@ -49,7 +55,7 @@ func newStream(t *testing.T, db *stores.Database, options waybill.Options, run f
 		err := run(ctx, at, events)
 		s.lock.Lock()
 		defer s.lock.Unlock()
-		s.runs = append(s.runs, streamCall{at, len(events)})
+		s.runs = append(s.runs, streamCall{at, len(events), events[0], err})
 		for i := 0; err == nil && i < len(events); i++ {
 			s.doneAt[events[i]] = time.Since(s.began)
 		}
@@ -85,7 +91,7 @@ func (s *stream) wantDone(isBad func(int) bool, from, limit time.Duration) {
 	}
 	s.t.Logf("%d of %d events are done after %d calls, and the longest wait was %s", len(s.doneAt), len(s.firedAt), len(s.runs), longest)
 	if late > 0 {
-		s.t.Errorf("%d good events weren't done within %s", late, limit)
+		s.t.Errorf("%d good events weren't done within %s, after these calls: %v", late, limit, s.runs)
 	}
 }
 
