@@ -236,3 +236,22 @@ func TestRandomLoadsRunEachDeliveryOnce(t *testing.T) {
 		})
 	}
 }
+
+// A lane without room can't fetch a message, so only the database shows that it needs a slot.
+func TestALaneWithoutRoomGetsTheNextSlot(t *testing.T) {
+	t.Parallel()
+	for slots, long := range map[int]int{1: 0, 10: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l := startLoad(t, local.New(), slots, "export.a", "mail.a")
+			l.fire("mail.a", long, time.Minute)
+			time.Sleep(time.Second)
+			l.fire("export.a", 20*slots, 2*time.Second)
+			for i := range 5 {
+				time.Sleep(700 * time.Millisecond)
+				l.fire("mail.a", 1, 0)
+				time.Sleep(3 * time.Second)
+				l.want("mail.a", long, i+1)
+			}
+		})
+	}
+}

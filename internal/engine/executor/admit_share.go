@@ -26,7 +26,7 @@ var (
 // checkShare turns the slot of the take into that of a run.
 func (e *Executor) checkShare(r *run) outcome {
 	var delay time.Duration
-	switch started, full := e.slots.start(r.slot, r.receiver, r.delivery); {
+	switch started, full := e.slots.start(r.slot, r.delivery); {
 	case started:
 		return outcome{}
 	case e.stopping.Err() != nil:
@@ -42,7 +42,7 @@ func (e *Executor) checkShare(r *run) outcome {
 
 // othersWait reports whether other receivers of a run's lane may have queued or due deliveries.
 func (e *Executor) othersWait(r *run) bool {
-	waiting := e.readLane(r.slot.lane).waiting
+	waiting := e.readLanes([]*lane{r.slot.lane})[0].waiting
 	delete(waiting, e.slots.receivers[r.delivery.Receiver])
 	return len(waiting) > 0 && e.stopping.Err() == nil
 }

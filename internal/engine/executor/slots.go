@@ -102,7 +102,7 @@ type fullParty struct {
 }
 
 // start lets a delivery run in the slot of its take, if its party has room.
-func (s *slots) start(t *ticket, declared *waybill.Receiver, d *waybill.Delivery) (started bool, full fullParty) {
+func (s *slots) start(t *ticket, d *waybill.Delivery) (started bool, full fullParty) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t == s.alone {
@@ -126,7 +126,9 @@ func (s *slots) start(t *ticket, declared *waybill.Receiver, d *waybill.Delivery
 		return false, full
 	}
 	t.begin(r, d.Target)
-	s.noteBacklog(t.lane, declared, d)
+	if t.began.Before(r.contestedUntil) { // by the next tick, it may have taken another slot
+		time.AfterFunc(share.BlocksFor(r.took), s.reassign)
+	}
 	s.assign()
 	return true, fullParty{}
 }
@@ -167,6 +169,12 @@ func (s *slots) assign() {
 		close(s.changed)
 		s.changed = nil
 	}
+}
+
+func (s *slots) reassign() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.assign()
 }
 
 // next returns the ticket that gets a slot now, or nil.
@@ -213,9 +221,9 @@ func (s *slots) takesAtMost(n int) bool {
 }
 
 // await reports whether a ticket gets its slot in time, and before either context ends.
-func (s *slots) await(ctx, stopping context.Context, t *ticket, wait time.Duration) bool {
+func (s *slots) await(ctx, stopping context.Context, t *ticket, wait time.Duration, hasRelay func(*lane) bool) bool {
 	end := time.Now().Add(wait)
-	for len(t.granted) == 0 && time.Now().Before(end) && !s.isSurplus(t) {
+	for len(t.granted) == 0 && time.Now().Before(end) && !(s.isSurplus(t) && hasRelay(t.lane)) {
 		select {
 		case <-t.granted:
 			return stopping.Err() == nil

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"sort"
 	"time"
-
-	"github.com/waybill-go/waybill"
 )
 
 // A message that waits in one worker is out of reach for all the others. So a lane only fetches as many messages as it
@@ -24,6 +22,7 @@ const (
 type demand struct {
 	hasGate   bool      // a consumer asks for its room
 	grantedAt time.Time // its last slot
+	turnAt    time.Time // decides between lanes that hold as many slots; the longer its last run, the later
 	backlog   int       // for how many more ticks other lanes assume that its messages wait, and leave it its part
 	quickOnes int       // in a row
 	quickAt   time.Time // when the last of them left
@@ -33,22 +32,13 @@ func (d *demand) isQuick() bool { return d.quickOnes >= quickAfter && time.Since
 
 // noteLeft takes note of a message that has held a slot since a time.
 func (d *demand) noteLeft(since time.Time) {
-	if now := time.Now(); now.Sub(since) < moment {
+	now := time.Now()
+	d.turnAt = now.Add(now.Sub(since))
+	if now.Sub(since) < moment {
 		if now.Sub(d.quickAt) >= moment {
 			d.quickOnes = 0
 		}
 		d.quickOnes, d.quickAt = min(d.quickOnes+1, quickAfter), now
-	}
-}
-
-// noteBacklog assumes that more messages wait if a delivery has had to wait for the last room of its lane.
-func (s *slots) noteBacklog(l *lane, r *waybill.Receiver, d *waybill.Delivery) {
-	since := d.DueAt
-	if r.Flow != nil { // it may just have waited for its turn
-		since = d.EnqueuedAt
-	}
-	if len(s.queues) > 1 && l.hasGate && (l.backlog > 0 || d.ClaimedAt.Sub(since) >= moment) && s.startable(l) <= l.taking {
-		l.backlog = offerTicks
 	}
 }
 
@@ -93,7 +83,7 @@ func (s *slots) startable(l *lane) int {
 			if lead < 0 && other.isQuick() {
 				lent = 1
 			}
-			if other.grantedAt.Before(l.grantedAt) {
+			if other.turnAt.Before(l.turnAt) {
 				lead++
 			}
 			if other.backlog > 0 && lead > 0 && s.mayTake(other) {
@@ -105,7 +95,7 @@ func (s *slots) startable(l *lane) int {
 }
 
 // isSurplus reports whether a message should go to another worker, because the room that it was fetched for is gone. That
-// happens when quick runs turn slow, or when two lanes fetch for the same slot, which then both seem to have a backlog.
+// happens when quick runs turn slow, or when two lanes fetch for the same slot.
 func (s *slots) isSurplus(t *ticket) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,11 +103,6 @@ func (s *slots) isSurplus(t *ticket) bool {
 	l, isRecent := t.lane, func(l *lane) bool { return time.Since(l.grantedAt) < moment }
 	if t.needs != promptSlot || t.holds || s.alone != nil || l.taking > 0 || isRecent(l) || s.startable(l) > 0 {
 		return false
-	}
-	for _, other := range s.queues {
-		if other == l || isRecent(other) {
-			other.backlog = offerTicks
-		}
 	}
 	return time.Since(t.arrived) >= moment || !slices.ContainsFunc(s.queues, isRecent)
 }

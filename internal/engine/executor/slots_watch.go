@@ -8,12 +8,14 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
 // A party that has used up its share holds up its lane, because the next message may be its own. That does no harm while
 // another worker has room. So the worker watches the database, and only passes that party, and fetches for its spare
-// slots, when work that could use them has been left waiting.
+// slots, when work that could use them has been left waiting. The same reading tells it when a lane without room needs
+// slots from the others.
 
 const (
 	// readEvery is how often a worker reads the state of a lane that is held up.
@@ -31,16 +33,21 @@ type reading struct {
 	at      time.Time
 }
 
+// isCurrent is false at once if the next tick has to show whether work is stuck.
+func (found *reading) isCurrent() bool {
+	return found != nil && time.Since(found.at) < readEvery && (found.isStuck || len(found.waiting) == 0)
+}
+
 // watchLanes ticks while any slot is in use, until the worker stops.
 func (e *Executor) watchLanes() {
 	for e.slots.used.Wait(e.stopping, time.Hour) && clock.Sleep(e.stopping, slowAfter) {
-		for _, l := range e.slots.tick() {
-			found := l.reading.Load()
-			if found == nil || time.Since(found.at) >= readEvery || (len(found.waiting) > 0 && !found.isStuck) {
-				found = e.readLane(l)
-				l.reading.Store(found)
-			}
-			e.slots.pass(l, found, e.config.ShortLeases)
+		heldUp := e.slots.tick()
+		outdated := slices.DeleteFunc(slices.Clone(heldUp), func(l *lane) bool { return l.reading.Load().isCurrent() })
+		for i, found := range e.readLanes(outdated) {
+			outdated[i].reading.Store(found)
+		}
+		for _, l := range heldUp {
+			e.slots.makeWay(l, e.config.ShortLeases)
 		}
 		for _, l := range e.slots.queues {
 			if tables := e.driver.Tables(); l.handedBack.Swap(false) && tables != nil {
@@ -52,36 +59,58 @@ func (e *Executor) watchLanes() {
 	}
 }
 
-// tick returns the lanes that only wait for parties without room.
+// tick returns the lanes that are waiting for parties without room, or for the slots of other lanes.
 func (s *slots) tick() (heldUp []*lane) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.queues {
-		if l.backlog > 0 && s.startable(l) > l.taking {
-			l.backlog--
+		switch {
+		case l.backlog == 0 && s.free() == s.size, !l.hasGate && len(l.fetched) == 0:
+		case s.startable(l) > l.taking:
+			l.backlog = max(0, l.backlog-1)
+		case l.hasGate && !l.isQuick() && s.free()+l.held() < s.size, s.waitsForParty(l):
+			heldUp = append(heldUp, l)
 		}
 		if l.held() > 0 || l.backlog > 0 {
 			s.used.Send()
-		}
-		hasConsumer := l.hasGate || len(l.fetched) > 0
-		if hasConsumer && l.running > 0 && l.taking == 0 && !s.mayTake(l) && s.roomOf(l, 0, 0).fitsAll(l, (*runs).standsStill) {
-			heldUp = append(heldUp, l)
 		}
 	}
 	s.assign()
 	return heldUp
 }
 
-// readLane assumes that every receiver waits if the database doesn't answer.
-func (e *Executor) readLane(l *lane) *reading {
+func (s *slots) waitsForParty(l *lane) bool {
+	return l.taking == 0 && !s.mayTake(l) && s.roomOf(l, 0, 0).fitsAll(l, (*runs).standsStill)
+}
+
+// readLanes assumes that every receiver waits if the database doesn't answer.
+func (e *Executor) readLanes(lanes []*lane) (found []*reading) {
+	if len(lanes) == 0 {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(e.stopping, share.BlockingRun)
 	defer cancel()
-	state, _ := e.store.Lane(ctx, l.name)
+	var names []string
+	for _, l := range lanes {
+		names = append(names, l.name)
+	}
+	states, _ := port.Of(e.store).Lanes(ctx, names)
+	for _, l := range lanes {
+		found = append(found, e.examine(ctx, l, states[l.name]))
+	}
+	return found
+}
+
+// examine finds out who waits in a lane, and whether that has lasted.
+func (e *Executor) examine(ctx context.Context, l *lane, state store.Lane) *reading {
 	found := &reading{Lane: state, waiting: map[*receiverShare][]store.Delivery{}, at: time.Now()}
-	if state.Queued > 0 {
+	switch last := l.reading.Load(); {
+	case state.Queued > 0 && state.TakenAt.Sub(state.FirstQueued) >= slowAfter:
+		found.isStuck = true
+	case state.Queued > 0:
 		now, err := e.store.Now(ctx)
 		found.isStuck = err != nil || now.Sub(state.FirstQueued).Abs() >= slowAfter
-	} else if last := l.reading.Load(); last != nil { // a local queue leaves its backlog pending, and the state has no age for that
+	case last != nil: // a local queue leaves its backlog pending, and the state has no age for that
 		found.isStuck = len(last.waiting) > 0 && time.Since(last.at) < 2*share.BlockingRun
 	}
 	for _, declared := range e.registry.Receivers(l.name) {
@@ -110,13 +139,21 @@ func (found *reading) hasWorkFor(room room) bool {
 	return false
 }
 
-// pass lets a lane fetch despite its parties without room. A receiver with a backlog is only passed once it is slow enough
-// to be paused, because its messages would just go to the back of the queue.
-func (s *slots) pass(l *lane, found *reading, hasShortLeases bool) {
+// makeWay acts on the reading of a lane whose work is stuck. Other lanes then leave it its part of the slots, and it passes
+// its parties without room. A receiver with a backlog is only passed once it is slow enough to be paused, because its
+// messages would just go to the back of the queue.
+func (s *slots) makeWay(l *lane, hasShortLeases bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	room := s.roomOf(l, 0, 0)
-	if !found.isStuck || (!found.hasWorkFor(room) && !l.hoards(found.Lane, hasShortLeases)) {
+	found, room := l.reading.Load(), s.roomOf(l, 0, 0)
+	l.backlog = 0
+	if found == nil || !found.isStuck {
+		return
+	}
+	if l.hasGate && len(found.waiting) > 0 {
+		l.backlog = offerTicks
+	}
+	if !s.waitsForParty(l) || (!found.hasWorkFor(room) && !l.hoards(found.Lane, hasShortLeases)) {
 		return
 	}
 	for _, r := range l.receivers {
@@ -147,7 +184,10 @@ func (l *lane) hoards(state store.Lane, hasShortLeases bool) bool {
 func (s *slots) waitFor(l *lane, party *runs) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	party.passedAt, party.contestedUntil = time.Time{}, time.Time{}
+	party.passedAt = time.Time{}
+	if party.slow() {
+		party.contestedUntil = time.Time{}
+	}
 	l.reading.Store(nil)
 }
 

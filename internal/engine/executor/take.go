@@ -68,7 +68,7 @@ func (e *Executor) acquire(ctx context.Context, job Job, needs need, wait time.D
 		return nil
 	}
 	slot := e.slots.ask(e.slots.lane(job.Lane), needs)
-	if !e.slots.await(ctx, e.stopping, slot, wait) {
+	if !e.slots.await(ctx, e.stopping, slot, wait, e.hasRelay) {
 		e.slots.leave(slot)
 		e.exit()
 		return nil

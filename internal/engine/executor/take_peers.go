@@ -70,6 +70,11 @@ func (e *Executor) undeclaredDelay(receiver string) time.Duration {
 	return unableDelay
 }
 
+// hasRelay reports whether a released row would be sent again soon, which isn't so if cron runs the lane's relay.
+func (e *Executor) hasRelay(l *lane) bool {
+	return slices.ContainsFunc(e.readPeers(), func(p store.Process) bool { return p.Kind == "relay" && slices.Contains(p.Lanes, l.name) })
+}
+
 // reportOtherStore warns once of each relay that sends the messages of another store to this queue.
 func (e *Executor) reportOtherStore(taken waybill.Taken) {
 	if relay := taken.Message.ClaimedBy; e.isOfAnotherStore(taken) && e.reports.ForeignRelay(relay) {
