@@ -142,6 +142,7 @@ func (r *Relay) detectReturns(queued []waybill.Message) {
 	for _, message := range queued {
 		if r.recent[message.DeliveryID] {
 			r.lane.readAt = clock.Earliest(r.lane.readAt, r.lane.lastRead.Add(readGap))
+			time.Sleep(time.Until(r.lane.readAt)) // at most readGap, in which the same rows would only go round again
 		}
 		r.recent[message.DeliveryID] = true
 	}
