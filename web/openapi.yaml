@@ -413,7 +413,7 @@ components:
                   description: the lane has no other backlog, so more workers do not help
                   type: boolean
               busy_seconds:
-                  description: in which the queue was never empty
+                  description: in which work was waiting for a slot
                   type: number
               drain_is_lower_bound:
                   description: LowerBound is true if the queue was often empty, or if workers settled only what arrived. Then they may settle more rows than Load.Drain.
@@ -2465,7 +2465,7 @@ components:
                   description: the lane has no other backlog, so more workers do not help
                   type: boolean
               busy_seconds:
-                  description: in which the queue was never empty
+                  description: in which work was waiting for a slot
                   type: number
               drain_is_lower_bound:
                   description: LowerBound is true if the queue was often empty, or if workers settled only what arrived. Then they may settle more rows than Load.Drain.
