@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/test/gated"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -116,4 +118,44 @@ func TestSpareSlotsKeepNoMessagesOfALocalQueue(t *testing.T) {
 			t.Errorf("the relay has reported %d times that leases expired: %s", len(lines), lines[0])
 		}
 	})
+}
+
+type gatedQueue struct{ *queue }
+
+func (q gatedQueue) Consume(ctx context.Context, _ string, slots int, handle backend.Handler) error {
+	return gated.Consume(ctx, q.messages, slots, handle)
+}
+
+// When quick runs turn slow, the worker has fetched too much. After Relay.Once, nobody would send those messages again.
+func TestMessagesAreOnlyHandedBackToARunningRelay(t *testing.T) {
+	t.Parallel()
+	for _, hasRelay := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			var runs, releases atomic.Int64
+			b := setupBesideIdle(t, &destination{takes: func(*waybill.Delivery) time.Duration {
+				if runs.Add(1) <= 40 {
+					return 20 * time.Millisecond
+				}
+				return 800 * time.Millisecond
+			}})
+			b.store.Before(func(_ context.Context, method string, _ any) error {
+				if method == "Release" {
+					releases.Add(1)
+				}
+				return nil
+			})
+			b.config.Backend = gatedQueue{b.queue}
+			b.enqueue(60)
+			if hasRelay {
+				defer b.runAll(0)()
+			}
+			b.start()
+			time.Sleep(10 * time.Second)
+			b.stop()
+			b.wantSucceeded(60)
+			if n := releases.Load(); (n > 0) != hasRelay {
+				t.Errorf("the worker has released rows %d times, and a relay was running: %t", n, hasRelay)
+			}
+		})
+	}
 }

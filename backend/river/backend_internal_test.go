@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/gate"
 )
 
 func TestTimeOfNextFetch(t *testing.T) {
@@ -33,6 +34,7 @@ func TestTimeOfNextFetch(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &consumer{running: make(chan struct{}, 8), due: clock.NewSignal(), freed: clock.NewSignal()}
+			_, c.gate = gate.Use(t.Context(), 8)
 			for range test.running {
 				c.running <- struct{}{}
 			}
@@ -45,7 +47,7 @@ func TestTimeOfNextFetch(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), never)
 			defer cancel()
 			began := time.Now()
-			c.awaitFetch(ctx, began.Add(fetchCooldown-test.since), test.fullBatch)
+			c.awaitFetch(ctx, began.Add(fetchCooldown-test.since), test.fullBatch, nil)
 			if got := time.Since(began); got != test.want {
 				t.Errorf("%s: the fetch follows after %s, want %s", name, got, test.want)
 			}

@@ -52,18 +52,21 @@ func (e *Executor) readPeers() []store.Process {
 	return all
 }
 
-// undeclaredDelay returns the delay for a row whose receiver this worker lacks. A row can meet many such workers
-// before it reaches a canary, so the delay is short while a running worker has the receiver.
-func (e *Executor) undeclaredDelay(receiver string) time.Duration {
-	all := e.readPeers()
+func (e *Executor) runningPeers(kind string) []store.Process {
+	all := slices.Clone(e.readPeers())
 	var now time.Time // by the database's clock
 	for _, p := range all {
 		now = clock.Latest(now, p.SeenAt)
 	}
-	for _, p := range all {
+	return slices.DeleteFunc(all, func(p store.Process) bool { return p.Kind != kind || now.Sub(p.SeenAt) > heartbeat.Alive })
+}
+
+// undeclaredDelay returns the delay for a row whose receiver this worker lacks. A row can meet many such workers
+// before it reaches a canary, so the delay is short while a running worker has the receiver.
+func (e *Executor) undeclaredDelay(receiver string) time.Duration {
+	for _, p := range e.runningPeers("worker") {
 		servesLane := slices.ContainsFunc(p.Lanes, func(lane string) bool { return slices.Contains(e.config.Lanes, lane) })
-		running := p.Kind == "worker" && now.Sub(p.SeenAt) <= heartbeat.Alive
-		if running && servesLane && slices.Contains(p.Receivers, receiver) {
+		if servesLane && slices.Contains(p.Receivers, receiver) {
 			return canaryDelay
 		}
 	}
@@ -72,7 +75,7 @@ func (e *Executor) undeclaredDelay(receiver string) time.Duration {
 
 // hasRelay reports whether a released row would be sent again soon, which isn't so if cron runs the lane's relay.
 func (e *Executor) hasRelay(l *lane) bool {
-	return slices.ContainsFunc(e.readPeers(), func(p store.Process) bool { return p.Kind == "relay" && slices.Contains(p.Lanes, l.name) })
+	return slices.ContainsFunc(e.runningPeers("relay"), func(p store.Process) bool { return slices.Contains(p.Lanes, l.name) })
 }
 
 // reportOtherStore warns once of each relay that sends the messages of another store to this queue.
