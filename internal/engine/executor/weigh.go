@@ -12,7 +12,7 @@ import (
 // The error of a whole call doesn't say whether one event is bad, or the destination is busy or down. Halving the call
 // finds a bad event quickly, but a busy destination would get more requests, and the few that it accepts would carry
 // fewer events. So an unordered call is tested first. It is repeated after a pause, which is all that a busy destination
-// needs. If it fails again, its first event runs alone, and only if that succeeds are the others halved. The rows show
+// needs. If it fails again, one of its events runs alone, and only if that succeeds are the others halved. The rows show
 // how far a test has got, so any worker can continue it.
 
 // verdict is what follows from a run of an OnMany receiver, beyond its outcome.
@@ -65,7 +65,8 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) verdict {
 	if isDown {
 		v = weighOutage(stage, o.failure, seen, r.receiver.Backoff.Wait(1, e.judge.random()))
 	}
-	v.rejoins = stage == calls.OneFailed && !seen.hasBadEvents && (isDown || seen.hasRefused)
+	blamesDestination := seen.isBusy || ((isDown || seen.hasRefused) && d.ClaimedAt.Sub(seen.passedAt) > forgetAfter)
+	v.rejoins = stage == calls.OneFailed && blamesDestination && !seen.hasBadEvents
 	return v
 }
 

@@ -33,6 +33,7 @@ type trail struct {
 	streak
 	failedAt, succeededAt         time.Time // the last failure of a whole call, and the last success
 	refusedAt, busyAt, badEventAt time.Time // see findings
+	passedAt                      time.Time // when new events last succeeded right behind a supposed outage
 	hasTimedOut                   bool      // since the last success of a call without a limit
 }
 
@@ -106,7 +107,9 @@ func (t *trail) addSuccess(c *call, d *waybill.Delivery, endsOutage bool, backof
 	switch {
 	case isWhole && t.failedCalls > 1, endsOutage && (wasRefused || hasWaited): // a single failure can be chance
 		t.refusedAt, t.busyAt, t.badEventAt = d.ClaimedAt, d.ClaimedAt, time.Time{}
-	case endsOutage, c == nil && d.Attempt > 1:
+	case endsOutage:
+		t.refusedAt, t.passedAt = d.ClaimedAt, d.ClaimedAt
+	case c == nil && d.Attempt > 1:
 		t.refusedAt = d.ClaimedAt
 	}
 	t.streak, t.succeededAt = streak{}, d.ClaimedAt

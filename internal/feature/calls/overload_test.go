@@ -158,6 +158,19 @@ func TestBadEventsInARowAreIsolated(t *testing.T) {
 	})
 }
 
+func TestARowOfBadEventsIsTakenApartBesideHealthyTraffic(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		db := stores.SQLite(t)
+		s := newStream(t, db, waybill.Options{MaxAttempts: 1}, failsFor(func(n int) bool { return n < 10 }, errBad))
+		s.feed(10, time.Second, time.Second)
+		s.feed(2, time.Second, 80*time.Second)
+		if sizes := s.callsBetween(70*time.Second, time.Hour); slices.Max(sizes) > 2 {
+			t.Errorf("the bad events still share calls or pause their key: %v", sizes)
+		}
+	})
+}
+
 // Without a burst, the request right after a failed call is always refused, and that is the event that is tried alone.
 func TestABadEventIsFoundAlthoughRefusalsAreDeferred(t *testing.T) {
 	t.Parallel()
