@@ -61,7 +61,7 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) verdict {
 		return e.weighSingle(r.receiver, d, o, seen)
 	}
 	stage, isDown := c.stage(o.failure), !seen.downSince.IsZero()
-	v := weighCall(stage, o.failure, seen, r.receiver.Backoff.Step(1))
+	v := weighCall(stage, o.failure, seen, r.receiver.Backoff.Step(1), 1+len(c.Followers) >= r.receiver.MaxEvents-1)
 	if isDown {
 		v = weighOutage(stage, o.failure, seen, r.receiver.Backoff.Wait(1, e.judge.random()))
 	}
@@ -82,10 +82,12 @@ func weighOutage(stage calls.Stage, f *failure, seen findings, backoff time.Dura
 }
 
 // weighCall is for a failed call whose destination isn't known to be down.
-func weighCall(stage calls.Stage, f *failure, seen findings, backoff time.Duration) verdict {
+func weighCall(stage calls.Stage, f *failure, seen findings, backoff time.Duration, isFull bool) verdict {
 	var pause time.Duration
 	switch {
 	case seen.hasBadEvents:
+	case stage == calls.OneFailed && isFull: // during a backlog, each further test would waste the request of a full call
+		pause = min(busyPause, backoff)
 	case seen.isBusy, stage == calls.OneFailed:
 		pause = min(longPause, backoff)
 	case stage == calls.Untested:
