@@ -30,8 +30,8 @@ var knownFailures = []knownFailure{{
 	promise: during, always: "OnMany,snooze/(hanging|crashing)", sometimes: "OnMany,snooze/(failing|false-outage)",
 	atMost: time.Minute, stragglers: pairSlots,
 }, {
-	reason:  snoozedGroups,
-	promise: throughput, always: "OnMany,snooze/rate-limit",
+	reason:  "small repeated calls, the events that are tried alone, and calls that time out use up a tight quota",
+	promise: throughput, always: "OnMany,snooze/rate-limit", sometimes: "OnMany,.*/rate-limit",
 	atMost: 45 * time.Second,
 }, {
 	reason:  "a key of OnMany stands still for each call that hangs, until the bad event is alone",
@@ -54,8 +54,8 @@ var knownFailures = []knownFailure{{
 	promise: during, always: "OnMany,rate/failing",
 	atMost: 24 * time.Second,
 }, {
-	reason:  "the calls that isolate an event that returns Unavailable use up a low rate",
-	promise: during, always: "OnMany,rate/false-outage",
+	reason:  "the calls that isolate an event that returns Unavailable take long, especially with a low rate",
+	promise: during, always: "OnMany,rate/false-outage", sometimes: "OnMany,.*/false-outage",
 	atMost: time.Minute,
 }, {
 	reason:  "runs that die twice with a crashing one wait for their leases, and so do their ordered keys",
