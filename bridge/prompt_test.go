@@ -174,7 +174,8 @@ func TestAJobStartsWhenAnyWorkerHasRoom(t *testing.T) {
 }
 
 func playPrompt(t *testing.T, db *stores.Database, seed int, queue string) {
-	const tick, limit = 100 * time.Millisecond, 1200 * time.Millisecond // on SQLite, only a poll finds another process's release
+	// A full receiver with waiting messages may hold up its lane for a second, and then the worker has to read the lane.
+	const tick, limit = 100 * time.Millisecond, 1600 * time.Millisecond
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	workers := 2 + random.IntN(2)
 	f := &promptFleet{

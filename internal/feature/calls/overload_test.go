@@ -68,7 +68,7 @@ func TestARateLimitFailsNoGoodEvent(t *testing.T) {
 		limit    time.Duration
 	}{
 		"three attempts":  {3, 2 * time.Second, noneIsBad, 0, 25 * time.Second},
-		"a long period":   {1, 10 * time.Second, noneIsBad, 0, 4 * time.Minute},
+		"a long period":   {3, 5 * time.Second, noneIsBad, 0, 4 * time.Minute},
 		"and a bad event": {3, 2 * time.Second, func(n int) bool { return n == 125 }, 1, 6 * time.Minute},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
