@@ -40,7 +40,7 @@ func (c *consumer) slot(ctx context.Context, s *subscriber, on *channel) {
 		if err != nil {
 			return
 		}
-		subscribed.place = place
+		subscribed.permit = place
 		c.receive(ctx, subscribed)
 	}
 }
@@ -50,7 +50,7 @@ type subscription struct {
 	*subscriber
 	channel    *channel
 	tag        string
-	place      *place
+	permit     *place
 	deliveries <-chan amqp.Delivery
 }
 
@@ -126,7 +126,7 @@ var errCancelled = errors.New("RabbitMQ ended a subscription: the queue was prob
 func (c *consumer) receive(ctx context.Context, s *subscription) {
 	var failures int
 	for {
-		isTaken, changed := s.place.keep()
+		isTaken, changed := s.permit.keep()
 		if !isTaken {
 			s.cancel(ctx)
 			return
@@ -192,7 +192,7 @@ func (c *consumer) deliver(ctx context.Context, s *subscription, d amqp.Delivery
 		<-acked
 		return false
 	}
-	isTaken, _ := s.place.keep()
+	isTaken, _ := s.permit.keep()
 	stopping := ctx.Err() != nil || !isTaken
 	if stopping {
 		s.cancel(ctx) // first, so that no other message arrives
