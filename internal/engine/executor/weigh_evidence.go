@@ -109,7 +109,7 @@ func (t *trail) addSuccess(c *call, d *waybill.Delivery, endsOutage bool, backof
 		t.refusedAt, t.busyAt, t.badEventAt = d.ClaimedAt, d.ClaimedAt, time.Time{}
 	case endsOutage:
 		t.refusedAt, t.passedAt = d.ClaimedAt, d.ClaimedAt
-	case c == nil && d.Attempt > 1:
+	case c == nil && d.Attempt > 1, wasRefused && c.Stage == calls.OneFailed && t.failedTests > 0:
 		t.refusedAt = d.ClaimedAt
 	}
 	t.streak, t.succeededAt = streak{}, d.ClaimedAt
