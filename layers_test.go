@@ -25,7 +25,7 @@ const (
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/store/mysql/... " +
 		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
 	features    = "@/internal/feature/... @/internal/taskrows"
-	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/advice/... @/internal/connect/..."
+	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/advice/... @/internal/status/... @/internal/connect/..."
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 
@@ -48,7 +48,7 @@ var layerRules = []layerRule{
 	{reason: "the stores are built from these", packages: "@/internal/storage/...", forbidden: adapters + " " + aboveStores},
 	{
 		reason: "only features can plug into a store", packages: "@/store/...",
-		forbidden: "@/internal/engine/... @/internal/advice/... @/internal/connect/... @/internal/feature/figures",
+		forbidden: "@/internal/engine/... @/internal/advice/... @/internal/status/... @/internal/connect/... @/internal/feature/figures",
 	},
 	{
 		reason:    "stores, relays and workers meet only in the database",
@@ -59,7 +59,7 @@ var layerRules = []layerRule{
 	{reason: "a worker needs no relay", packages: "@/worker/...", forbidden: "@/relay @/ops"},
 	{
 		reason: "only the tools of operators write command lines", packages: "@/store/... @/relay @/worker/...",
-		forbidden: "@/internal/advice/command",
+		forbidden: "@/internal/status/command",
 	},
 
 	// A program links only the clients that it uses.

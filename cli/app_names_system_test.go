@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 )
 
 func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {

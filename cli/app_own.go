@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/advice/command"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/store"
 )
 

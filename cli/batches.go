@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/selection"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"

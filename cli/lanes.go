@@ -10,8 +10,8 @@ import (
 
 	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )

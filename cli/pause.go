@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/advice/selection"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"

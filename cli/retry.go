@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/read"
-	"github.com/waybill-go/waybill/internal/advice/selection"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"

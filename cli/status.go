@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"

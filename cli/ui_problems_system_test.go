@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/test/browser"
 	"github.com/waybill-go/waybill/internal/test/incidents"
 	"github.com/waybill-go/waybill/internal/test/soak"

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"

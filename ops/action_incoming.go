@@ -3,8 +3,8 @@ package ops
 import (
 	"context"
 
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
 

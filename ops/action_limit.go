@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/phrase"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/store"
 )

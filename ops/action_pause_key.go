@@ -10,10 +10,10 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/phrase"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"

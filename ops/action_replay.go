@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/phrase"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/feature/missed"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
 

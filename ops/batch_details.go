@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/command"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )

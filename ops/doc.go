@@ -22,14 +22,14 @@
 //
 // The files action*.go change something, and record who did it. attempt.go retries one delivery and waits for the
 // result. The other files only read. A query is in the file of its result's type, and most of the plumbing is in
-// page_*.go. Package internal/advice/selection turns an operator's selection into the arguments of these functions.
+// page_*.go. Package internal/status/selection turns an operator's selection into the arguments of these functions.
 //
 // Longer calculations and shared reads are in these packages, where imports point only downwards:
 //
 //	ops/internal/show        explains why a delivery waits, and calculates the traffic of each minute
-//	internal/advice/problem  has a file for each kind of problem, and its comment explains how to add one
-//	internal/advice/read     reads the store into a value that does not change afterwards
-//	internal/advice/phrase   texts that several of them need
+//	internal/status/problem  has a file for each kind of problem, and its comment explains how to add one
+//	internal/status/read     reads the store into a value that does not change afterwards
+//	internal/status/phrase   texts that several of them need
 //
 // [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
 // [web]: https://pkg.go.dev/github.com/waybill-go/waybill/web

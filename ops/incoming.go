@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/advice/books"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/feature/figures"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
 )

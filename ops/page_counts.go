@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/storage/port/hint"
 	"github.com/waybill-go/waybill/store"
 )

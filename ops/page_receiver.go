@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/internal/feature/flowrows"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/storage/flow"
 	"github.com/waybill-go/waybill/store"
 )

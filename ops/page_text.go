@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/phrase"
-	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
 )
 
 // Clock is plumbing for the commands and the dashboard. It formats a time for people, with the date unless that is

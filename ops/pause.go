@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/command"
-	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/advice/problem"
-	"github.com/waybill-go/waybill/internal/advice/read"
+	"github.com/waybill-go/waybill/internal/status/problem"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
 

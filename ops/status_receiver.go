@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/problem"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/problem"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
 

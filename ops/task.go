@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/advice/command"
 	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/taskrows"
 	"github.com/waybill-go/waybill/store"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/read"
-	"github.com/waybill-go/waybill/internal/advice/selection"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"

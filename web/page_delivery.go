@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/feature/figures"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"

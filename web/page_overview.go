@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/selection"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/read"
 	"github.com/waybill-go/waybill/internal/advice/traffic"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"

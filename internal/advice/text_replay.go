@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/advice/phrase"
 	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 

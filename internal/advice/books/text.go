@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/phrase"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 )
 

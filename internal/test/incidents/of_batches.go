@@ -6,8 +6,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
-	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/waybill-go/waybill/internal/advice/problem"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store/postgres"

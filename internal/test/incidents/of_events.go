@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice/problem"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )

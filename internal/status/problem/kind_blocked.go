@@ -1,0 +1,96 @@
+package problem
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/store"
+)
+
+const Blocked Kind = "blocked"
+
+var blockedKind = definition{
+	Kind:          Blocked,
+	RetriesFailed: true,
+	Meaning: "A delivery to an ordered receiver has failed, and later deliveries with the same key are waiting behind " +
+		"it.",
+	Reads:     blockingErrors,
+	Reporters: []reporter{blocked},
+	Remedy:    unblock,
+	Buttons:   blockedButtons,
+}
+
+// blockingErrors has, for each receiver, the error of the delivery that blocks its oldest blocked key.
+var blockingErrors = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (map[string]string, error) {
+	texts := map[string]string{}
+	for _, r := range read.Where(s.Receivers, (*read.Receiver).IsBlocked) {
+		failed, err := st.Deliveries(ctx, store.Filter{IDs: []int64{oldestBlockedKey(r).Delivery}})
+		if err != nil {
+			return nil, err
+		}
+		if len(failed) > 0 {
+			texts[r.Key] = failed[0].LastError
+		}
+	}
+	return texts, nil
+})
+
+// oldestBlockedKey prefers a key that has deliveries waiting.
+func oldestBlockedKey(r *read.Receiver) flow.Blocked {
+	keys := r.Waits.BlockedKeys
+	return keys[max(0, slices.IndexFunc(keys, func(key flow.Blocked) bool { return key.Behind > 0 }))]
+}
+
+// blocked finds ordered keys that wait for an operator. The other keys of their receiver go on.
+func blocked(s *read.State) (found []Finding) {
+	for _, r := range read.Where(s.Receivers, (*read.Receiver).IsBlocked) {
+		key := oldestBlockedKey(r)
+		block := Finding{
+			Kind: Blocked, Since: key.Since, Deliveries: r.Waits.Blocked,
+			What:    r.Name + ": " + phrase.Blocked(key.Target, key.Delivery, key.Behind),
+			Details: []string{phrase.Brief(blockingErrors.In(s)[r.Key])},
+		}
+		if others := r.Keys(flow.Failed) - 1; others > 0 {
+			block.What += fmt.Sprintf("; %s blocked too, and %s in total",
+				words.Count(others, "other key is", "other keys are"),
+				words.Count(r.Waits.Blocked, "delivery is waiting", "deliveries are waiting"))
+		} else {
+			block.Delivery = key.Delivery
+		}
+		found = append(found, about(r, block))
+	}
+	return found
+}
+
+func unblock(f Finding) Remedy {
+	if f.Delivery != 0 {
+		const advice = "Skip the failed delivery with `%s`, or fix the cause and retry it:"
+		return Remedy{fmt.Sprintf(advice, command.Dismiss(f.Delivery)), command.Retry(f.Delivery)}
+	}
+	const advice = "Skip the failed deliveries with `%s`, or fix the cause and retry them:"
+	return Remedy{fmt.Sprintf(advice, command.DismissAll(f.Receiver())), command.RetryFailed(f.Receiver())}
+}
+
+func blockedButtons(f Finding) []Button {
+	if f.Delivery == 0 {
+		return []Button{
+			{"Retry failed deliveries", f.page("retry", ""), Operators},
+			{"Skip them", f.page("cancel", "status:failed"), Operators},
+			{"Show failed deliveries", f.page("deliveries", "status:failed"), Everyone},
+		}
+	}
+	id := strconv.FormatInt(f.Delivery, 10)
+	return []Button{
+		{"Retry delivery " + id, "retry?id=" + id, Operators},
+		{"Skip it", "cancel?q=status%3Afailed&id=" + id, Operators},
+		{"Show it", "delivery/" + id, Operators},
+		{"Show delivery " + id, "delivery/" + id, Readers},
+	}
+}

@@ -1,0 +1,206 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/store"
+)
+
+const Failing Kind = "failing"
+
+var failingKind = definition{
+	Kind:          Failing,
+	RetriesFailed: true,
+	Meaning: "Most of a receiver's attempts have been failing for 2 minutes, or one delivery has been failing for 10 " +
+		"minutes. For webhooks, several endpoints are failing and none has succeeded for 15 minutes. It also " +
+		"covers a destination that has been unavailable for 2 minutes, and a worker that fails while others succeed.",
+	Reads:   suspectWorkers,
+	Buttons: failingButtons,
+}
+
+// streak is the last minutes in which more attempts failed than succeeded.
+type streak struct {
+	since     time.Time
+	last      time.Time
+	succeeded int64
+	failed    int64 // attempts
+	gaveUp    int64 // deliveries without an attempt left
+}
+
+// few is the fewest failures that count, because a single delivery or a bad payload can cause fewer.
+const few = 5
+
+// streakOf reads the minutes after the last one in which most attempts succeeded.
+func streakOf(s *read.State, r *read.Receiver) (k streak) {
+	minutes := read.Where(r.Tallies, func(tally store.Tally) bool { return read.Attempts(tally) > 0 })
+	first := len(minutes)
+	for first > 0 && minutes[first-1].Succeeded < minutes[first-1].Failed+minutes[first-1].Retried {
+		first--
+	}
+	if first == len(minutes) {
+		return k
+	}
+	for i, tally := range minutes[first:] {
+		k.failed += tally.Failed + tally.Retried
+		k.gaveUp += tally.Failed
+		k.last = tally.Minute
+		if i > 0 || first == len(minutes)-1 { // successes in the first minute can be from before the outage
+			k.succeeded += tally.Succeeded
+		}
+	}
+	k.since = minutes[first].Minute
+	if first > 0 && s.Age(minutes[first-1].Minute) > read.TallySpan { // the minute of the last success
+		k.since = minutes[first-1].Minute
+	}
+	return k
+}
+
+// failedInARow counts the deliveries that have failed since the last success. It leaves out those that had already
+// been tried before it, because their retries say nothing about the destination.
+func failedInARow(r *read.Receiver) int {
+	last := slices.IndexFunc(r.Newest, func(a store.Attempt) bool { return a.Outcome == string(waybill.Succeeded) })
+	deliveries := map[int64]bool{}
+	for i, attempt := range r.Newest {
+		if !attempt.TakenAt.IsZero() && attempt.DeferredAs != store.Snoozed && (last < 0 || (i < last && attempt.Attempts <= 1)) {
+			deliveries[attempt.DeliveryID] = true
+		}
+	}
+	return len(deliveries)
+}
+
+// failing finds receivers whose attempts fail. It leaves out those that an operator has
+// paused, because that stops the attempts.
+func failing(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range open {
+		k := streakOf(s, r)
+		goesOn := r.Failing() > 0 || (k.gaveUp > 0 && s.Age(k.last) < read.LateAfter)
+		stopped := r.IsPausedByOperator() || hasPausedKeyAfter(r, k.last)
+		if k.failed < few || s.Age(k.since) < read.GraceTime || !goesOn || stopped || r.EndpointsFail {
+			continue
+		}
+		down := k.succeeded == 0 && failedInARow(r) >= few
+		// An Asynq queue's failures are those of its handlers. Calling the queue down would send people looking at Redis.
+		saysDown := down && stored.AsynqQueue(r.Key) == ""
+		subject, succeeded := r.Name+" has been down", "none"
+		if !saysDown {
+			subject = keepFailing(max(1, r.Failing()+min(k.gaveUp, r.Failed)), r)
+		}
+		if k.succeeded > 0 {
+			succeeded = words.Grouped(k.succeeded)
+		}
+		found = append(found, causeOf(r, Finding{
+			Kind: Failing, Since: k.since, Deliveries: r.Waiting + r.Retrying + r.Failed, Down: down,
+			What: fmt.Sprintf("%s since %s: %s failed, %s succeeded", subject, strings.TrimSuffix(s.Clock(k.since), ":00"),
+				words.Count(k.failed, "attempt", "attempts"), succeeded),
+			Details:  []string{phrase.Brief(r.LastError)},
+			Remedy:   remedyForStreak(r, k, saysDown),
+			RetryNow: k.gaveUp == 0,
+		}))
+	}
+	return found
+}
+
+func keepFailing(deliveries int64, r *read.Receiver) string {
+	if deliveries == 1 {
+		return "1 delivery to " + r.Name + " has been failing"
+	}
+	return words.Grouped(deliveries) + " deliveries to " + r.Name + " have been failing"
+}
+
+// hasPausedKeyAfter reports whether the pause of a key can have ended the failures of a minute. Attempts that had
+// begun before a pause can count in the next minute.
+func hasPausedKeyAfter(r *read.Receiver, minute time.Time) bool {
+	return slices.ContainsFunc(r.Waits.PausedKeys, func(p read.KeyPause) bool {
+		return p.Waiting > 0 && p.Since.After(minute.Add(-time.Minute))
+	})
+}
+
+const retryWithoutBackoff = "Once you have fixed the cause, skip the backoff and retry now:"
+
+func remedyForStreak(r *read.Receiver, k streak, down bool) Remedy {
+	// The number is that of the table. The streak's is older, and includes those that were retried or cancelled since.
+	gaveUp := words.Count(r.Failed, "delivery", "deliveries") + " failed for good"
+	if r.Failed == 0 {
+		gaveUp = "Some deliveries failed for good"
+	}
+	retry := command.RetryNow(r.Key)
+	switch {
+	case k.gaveUp > 0 && stored.OfOutbox(r.Key): // a pause would stop all kinds of tasks
+		return Remedy{Advice: gaveUp + ". To list them:", Command: command.List(waybill.Failed, r.Key)}
+	case k.gaveUp > 0 && down:
+		return Remedy{
+			Advice:  gaveUp + ", and more will follow. Pause the receiver until its destination is back:",
+			Command: command.PauseWhileDown(r.Key),
+		}
+	case k.gaveUp > 0:
+		return Remedy{Advice: gaveUp + ". Once you have fixed the cause, retry them all:", Command: retry}
+	case down:
+		waiting := words.Count(r.Waiting+r.Retrying, "delivery is waiting", "deliveries are waiting")
+		return Remedy{Advice: waiting + ". Once the destination is back, skip the backoff and retry now:", Command: retry}
+	}
+	return Remedy{Advice: retryWithoutBackoff, Command: retry}
+}
+
+func silentEndpoints(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range open {
+		if !areEndpointsSilent(s, r) {
+			continue
+		}
+		since, deliveries, wait := waitSinceDue(s, r)
+		found = append(found, causeOf(r, Finding{
+			Kind: Failing, Since: since, Deliveries: deliveries, RetryNow: true,
+			What: fmt.Sprintf("%d endpoints of %s are failing, and no webhook has been delivered for %s: %s",
+				len(r.DownEndpoints), r.Name, phrase.Span(read.OverdueAfter), wait),
+			Details: []string{phrase.Brief(r.LastError)},
+			Remedy: Remedy{
+				Advice:  "Check your own network and proxy. Once they work, skip the backoff and retry now:",
+				Command: command.RetryNow(r.Key),
+			},
+		}))
+	}
+	return found
+}
+
+// refusals finds receivers that refuse single deliveries again and again. Their other deliveries arrive.
+func refusals(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range open {
+		if !s.IsOlder(r.FailingSince, read.PersistentAfter) || r.EndpointsFail {
+			continue
+		}
+		list := command.List(waybill.Pending, r.Key)
+		found = append(found, causeOf(r, Finding{
+			Kind: Failing, Since: r.FailingSince, Deliveries: r.Failing(), RetryNow: true,
+			What:    keepFailing(r.Failing(), r) + ", the oldest since " + s.Clock(r.FailingSince),
+			Details: []string{phrase.Brief(r.LastError)},
+			Remedy: Remedy{
+				Advice:  "See what is failing with `" + list + "`. " + retryWithoutBackoff,
+				Command: command.RetryNow(r.Key),
+			},
+		}))
+	}
+	return found
+}
+
+func failingButtons(f Finding) []Button {
+	errors := Button{"Show the errors", f.page("errors", ""), Everyone}
+	if f.Receiver() == "" || f.Unavailable {
+		return []Button{errors}
+	}
+	retry := Button{"Retry failed deliveries", f.page("retry", ""), Operators}
+	if f.RetryNow {
+		retry = Button{"Retry pending deliveries now", f.page("retry", "status:pending"), Operators}
+	}
+	if !f.Down { // a pause would also stop the deliveries that succeed
+		return []Button{errors, retry}
+	}
+	return []Button{errors, {"Pause " + stored.ShownName(f.Receiver()), f.page("pause", ""), Operators}, retry}
+}

@@ -1,0 +1,66 @@
+package problem
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/failure"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/escape"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/store"
+)
+
+const FailureUnreceived Kind = "failure_unreceived"
+
+var failureUnreceivedKind = definition{
+	Kind:      FailureUnreceived,
+	Meaning:   "Deliveries have failed for good, and their failure event either couldn't be fired or has no receiver.",
+	Reads:     unreceivedEvents,
+	Reporters: []reporter{unreceived},
+	Remedy: forReceiver("Fix the cause, then retry the deliveries. Any that fail again will fire the failure event:",
+		retryUnreceived),
+	Buttons: unreceivedButtons,
+}
+
+var unreceivedEvents = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) ([]failure.Unreceived, error) {
+	if slices.ContainsFunc(s.Receivers, func(r *read.Receiver) bool { return r.Failed > 0 }) {
+		return failure.FindUnreceived(ctx, st)
+	}
+	return nil, nil
+})
+
+// unreceived finds failures that no work has followed. Unlike failed, it does not end after a day.
+func unreceived(s *read.State) (found []Finding) {
+	for _, u := range unreceivedEvents.In(s) {
+		key := s.Renames.Current(u.Receiver)
+		_, reason, _ := strings.Cut(u.Error, stored.Unreceived+": ")
+		found = append(found, Finding{
+			Kind: FailureUnreceived, Receivers: []string{key}, Lane: s.LaneOf(key),
+			Since: u.Since, Deliveries: u.Deliveries,
+			What: fmt.Sprintf("no receiver got the failure event for %s to %s; the oldest failed at %s",
+				words.Count(u.Deliveries, "delivery", "deliveries"), stored.ShownName(key), s.Clock(u.Since)),
+			Details: []string{phrase.Brief(reason)},
+		})
+	}
+	return found
+}
+
+// retryUnreceived is command.RetryFailed for the deliveries with a failure event that no receiver got.
+func retryUnreceived(receiver string) string {
+	return command.RetryFailed(receiver) + " --error " + escape.Shell(stored.Unreceived)
+}
+
+func unreceivedButtons(f Finding) []Button {
+	const search = `status:failed error:"` + stored.Unreceived + `"`
+	return []Button{
+		{"Retry " + words.Grouped(f.Deliveries) + " failed", f.page("retry", search), Operators},
+		{"Show the deliveries", f.page("deliveries", search), Everyone},
+		{"Dismiss", f.page("cancel", search), Operators},
+	}
+}

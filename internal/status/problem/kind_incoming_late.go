@@ -1,0 +1,65 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+const IncomingLate Kind = "incoming_late"
+
+var incomingLateKind = definition{
+	Kind:      IncomingLate,
+	Meaning:   "Rows that were inserted with SQL still haven't been fired after a minute.",
+	Reporters: []reporter{lateIncoming},
+	Unless:    allWritesRefused,
+	Buttons:   showIncoming,
+}
+
+// incomingLateAfter is how long an incoming row may wait. A relay fires it within a second.
+const incomingLateAfter = time.Minute
+
+func lateIncoming(s *read.State) []Finding {
+	rows := s.Incoming
+	if rows.Waiting == 0 || s.Age(rows.WaitingSince) < incomingLateAfter {
+		return nil
+	}
+	cause, remedy := whyNotFired(s)
+	return []Finding{{
+		Kind: IncomingLate, Since: rows.WaitingSince, Deliveries: rows.Waiting,
+		What: fmt.Sprintf("%s waiting to be fired, the oldest since %s",
+			words.Count(rows.Waiting, "incoming row is", "incoming rows are"), s.Clock(rows.WaitingSince)),
+		Details: []string{cause},
+		Remedy:  remedy,
+	}}
+}
+
+// whyNotFired says why incoming rows wait. The relay of an outbox does not count, because it never fires them.
+func whyNotFired(s *read.State) (cause string, remedy Remedy) {
+	var old []string
+	for _, process := range s.Processes {
+		switch {
+		case process.Queue == nil: // a worker
+		case process.Queue.Incoming:
+			return "The relays either can't keep up or can't fire these rows.", Remedy{
+				Advice:  "Nothing is lost. Check the relays' logs for details. To list the rows:",
+				Command: command.Incoming,
+			}
+		case !slices.ContainsFunc(process.Queue.Receivers, stored.OfOutbox):
+			old = append(old, phrase.ProcessName(process.ID))
+		}
+	}
+	if len(old) > 0 {
+		return "All running relays are from an older release that can't see these rows: " + phrase.List(read.SortedSet(old)),
+			Remedy{Advice: "Upgrade at least one of them. To see each process's version:", Command: command.Processes}
+	}
+	return "There is no running relay that can fire them.", Remedy{Advice: "Start one:", Command: command.RelayAll}
+}
+
+func showIncoming(Finding) []Button { return []Button{{"Show the rows", "incoming", Everyone}} }

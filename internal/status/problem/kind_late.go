@@ -1,0 +1,243 @@
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+const Late Kind = "late"
+
+var lateKind = definition{
+	Kind: Late,
+	Meaning: "Deliveries are overdue. They have waited for 5 minutes in a backlog that will take " +
+		"at least 30 more minutes to clear, or for " +
+		"2 minutes in a queue that has lost them, or they have made no progress for 10 minutes. Any other " +
+		"unexplained delay is reported here too.",
+	Buttons: showDeliveries,
+}
+
+// stuck finds deliveries that have been due for ten minutes, and names the step that does not happen.
+func stuck(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range open {
+		if r.IsPaused() || !s.Owes(r, read.PersistentAfter) {
+			continue
+		}
+		status, cause := causeOnRows(s, r)
+		if cause == "" {
+			status, cause = missingStep(s, r)
+		}
+		if cause == "" {
+			continue
+		}
+		found = append(found, causeOf(r, Finding{
+			Kind: Late, Since: r.Oldest, Deliveries: max(1, r.Waiting+r.Retrying), Stalled: true,
+			What:    fmt.Sprintf("deliveries to %s are stuck: the oldest has been due since %s", r.Name, s.Clock(r.Oldest)),
+			Details: []string{cause},
+			Remedy: Remedy{
+				Advice:  "Nothing is lost. Check the logs for details. To list the deliveries:",
+				Command: command.List(status, r.Key),
+			},
+		}))
+	}
+	return found
+}
+
+// causeOnRows returns the cause that an old delivery shows, with its status.
+func causeOnRows(s *read.State, r *read.Receiver) (waybill.Status, string) {
+	// A single release also marks a delivery that is only old because its endpoint is down.
+	isNotRun := r.Retrying > 0 && read.IsNotRun(r.LastError) && !r.EndpointsFail
+	if isNotRun && s.IsOlder(r.PendingSince, read.PersistentAfter) {
+		return waybill.Pending, phrase.Brief(r.LastError)
+	}
+	for _, row := range slices.Concat(r.Runs, r.QueuedRows) {
+		isExcused := read.IsNotRun(row.LastError) && r.IsDownEndpoint(row.Target)
+		if cause := causeOn(s, row); cause != "" && s.IsOlder(row.DueAt, read.PersistentAfter) && !isExcused {
+			return row.Status, cause
+		}
+	}
+	return "", ""
+}
+
+// causeOn returns the cause that a claimed row shows, or "".
+func causeOn(s *read.State, row store.Delivery) string {
+	age := s.Age(row.TakenAt).Abs() // the clock can be set back
+	switch {
+	case s.HoldsSlot(row) && age >= read.RestartTime && row.LostRuns <= 1: // a long run keeps an earlier reason
+		return ""
+	case read.IsNotRun(row.LastError):
+		return phrase.Brief(row.LastError)
+	case row.LostRuns > 1: // one killed worker is no problem
+		return fmt.Sprintf("Delivery %d has run %d times without a recorded outcome. "+
+			"Workers are either crashing or unable to record it.", row.ID, row.LostRuns)
+	case row.Status == waybill.Running && age >= read.PersistentAfter:
+		return fmt.Sprintf("%s never recorded an outcome for delivery %d, and its lease doesn't expire until %s.",
+			phrase.ProcessName(row.ClaimedBy), row.ID, s.Clock(row.LeaseEndsAt))
+	}
+	return ""
+}
+
+// missingStep is for old deliveries that wait although slots are free, and not in a backlog that moves.
+func missingStep(s *read.State, r *read.Receiver) (waybill.Status, string) {
+	slots, busy := s.Slots(r.Lane)
+	waitsForSlot := slots > 0 && (busy >= slots || !s.HasWorked(r.Lane, read.RestartTime))
+	if waitsForSlot || r.BacklogMoves || waitsInEmptyQueue(s, r, read.GraceTime) { // lostMessages reports the last
+		return "", ""
+	}
+	queueStalls := r.Flow == nil || hasMessageOlderThan(s, r, read.GraceTime)
+	hasOtherWait := r.Retrying > 0 || r.IsLimited() || (r.Queued > 0 && !queueStalls)
+	switch {
+	case queueStalls && s.IsOlder(r.QueuedSince, read.PersistentAfter):
+		return waybill.Queued, cmp.Or(queueError(s, r.Lane),
+			"No worker is picking them up. Either the queue is paused or is losing messages, "+
+				"or the workers can't use the queue or the deliveries' rows.")
+	case hasOtherWait || !s.IsOlder(r.PendingSince, read.PersistentAfter):
+		return "", ""
+	case s.WaitsFor(r, read.RestartTime):
+		return waybill.Pending, "No relay is picking them up. Either their rows are locked, " +
+			"or the database or the queue is rejecting them."
+	}
+	return waybill.Pending, "They keep going back to pending. Either the queue is rejecting their messages, " +
+		"or the workers can't run them."
+}
+
+// messageTime is how long a message may take from its claim to its take, if no other message is ahead of it.
+const messageTime = 15 * time.Second
+
+// lostMessages finds deliveries that wait for the end of their queue lease. The cause is
+// one queue, so they are one problem.
+func lostMessages(s *read.State, open []*read.Receiver) []Finding {
+	waiting := read.Where(open, func(r *read.Receiver) bool {
+		return waitsInEmptyQueue(s, r, read.GraceTime) && hasMessageOlderThan(s, r, messageTime)
+	})
+	if len(waiting) == 0 {
+		return nil
+	}
+	keys := read.KeysOf(waiting)
+	since, deliveries, wait := wait(s, waiting...)
+	return []Finding{{
+		Kind: Late, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries,
+		What: fmt.Sprintf("the queue has probably lost messages for %s: %s", phrase.Receivers(keys), wait),
+		Remedy: Remedy{
+			Advice:  "No deliveries are lost. Each will be queued again when its queue lease expires. To watch them go out:",
+			Command: command.WatchStatus,
+		},
+	}}
+}
+
+// hasMessageOlderThan uses the time of the claim. After a pause, or with order or limits, an old delivery can be new
+// in the queue.
+func hasMessageOlderThan(s *read.State, r *read.Receiver, length time.Duration) bool {
+	return slices.ContainsFunc(r.QueuedRows, func(row store.Delivery) bool { return s.QueuedFor(row) >= length })
+}
+
+// late finds deliveries that wait too long although everything runs. The receivers of a
+// lane share its slots, so they are one problem.
+func late(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, lane := range s.Lanes {
+		receivers := read.Where(open, func(r *read.Receiver) bool {
+			wasLimited := r.Flow != nil && waitsInEmptyQueue(s, r, read.LateAfter) // its messages are new, not lost
+			return r.Lane == lane.Name && s.WaitsFor(r, read.LateAfter) && !willBeDone(r) && !r.IsLimited() && !wasLimited
+		})
+		if len(receivers) > 0 && s.HasWorked(lane.Name, read.GraceTime) {
+			found = append(found, lateLane(s, lane.Name, receivers))
+		}
+	}
+	return found
+}
+
+func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
+	keys := read.KeysOf(receivers)
+	verb := "is"
+	if len(keys) > 1 {
+		verb = "are"
+	}
+	var in, done float64
+	var hasShare, hasLong bool
+	for _, r := range receivers {
+		done += r.DonePerMinute
+		if r.InPerMinute != nil {
+			in += *r.InPerMinute
+		}
+		hasShare = hasShare || r.Keys(flow.Share) > 0 // such a key waits although slots are free
+		hasLong = hasLong || hasLongRun(s, r)
+	}
+	slots, busy := s.Slots(lane)
+	remedy := Remedy{Advice: "To see what is occupying the slots:", Command: command.Running}
+	if (busy >= slots || hasShare) && !hasLong {
+		remedy = moreWorkers(s, lane, keys[0])
+	}
+	if busy >= slots || hasShare {
+		remedy.Advice = "Run `" + command.SizeLive(lane) + "` to see how many slots you need. " + remedy.Advice
+	}
+	since, deliveries, wait := wait(s, receivers...)
+	return Finding{
+		Kind: Late, Receivers: keys, Explains: keys, Lane: lane, Since: since, Deliveries: deliveries,
+		What:    fmt.Sprintf("%s %s late: %s", phrase.Receivers(keys), verb, wait),
+		Details: []string{fmt.Sprintf("%s The lane is using %d of its %d worker slots.", ratesText(in, done), busy, slots)},
+		Remedy:  remedy,
+	}
+}
+
+// moreWorkers advises "bridge worker" only if the lane has such a process. That command cannot serve an outbox,
+// a queue inside one process, or a lane that runs in its relay.
+func moreWorkers(s *read.State, lane, receiver string) Remedy {
+	const advice = "All runs are short, so %s will help, unless the destination is already at its limit."
+	if stored.OfOutbox(receiver) {
+		more := "another process of your program"
+		if stored.AsynqQueue(receiver) != "" {
+			more = "another Asynq server or a higher Concurrency"
+		}
+		return Remedy{Advice: fmt.Sprintf(advice, more) + " To see each process's slots:", Command: command.Processes}
+	}
+	relays := map[string]bool{}
+	for _, relay := range s.RelaysOfLane(lane) {
+		relays[phrase.ProcessName(relay.ID)] = true
+	}
+	isAlone := func(p store.Process) bool {
+		return p.Kind == "worker" && slices.Contains(p.Lanes, lane) && !relays[phrase.ProcessName(p.ID)]
+	}
+	if slices.ContainsFunc(s.Processes, isAlone) {
+		return Remedy{Advice: fmt.Sprintf(advice, "another worker") + " To start one:", Command: command.Start("worker", lane)}
+	}
+	return Remedy{Advice: fmt.Sprintf(advice, "another process") + " To start one:", Command: command.Run}
+}
+
+// overdue reports the overdue work for which no cause is known.
+func overdue(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range open {
+		if !isOverdue(s, r) {
+			continue
+		}
+		since, deliveries, _ := waitSinceDue(s, r)
+		found = append(found, causeOf(r, Finding{
+			Kind: Late, Since: since, Deliveries: max(1, deliveries), Stalled: true,
+			What:    fmt.Sprintf("deliveries to %s are overdue: the oldest has been due since %s", r.Name, s.Clock(since)),
+			Details: []string{phrase.Brief(r.LastError)},
+			Remedy: Remedy{
+				Advice:  "Nothing is lost. Use `bridge show` on one of them to see why it is waiting. To list them:",
+				Command: command.List(oldestStatus(r), r.Key),
+			},
+		}))
+	}
+	return found
+}
+
+func oldestStatus(r *read.Receiver) waybill.Status {
+	switch {
+	case r.Oldest.Equal(r.QueuedSince):
+		return waybill.Queued
+	case r.Owed() == r.Running:
+		return waybill.Running
+	}
+	return waybill.Pending
+}

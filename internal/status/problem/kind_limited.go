@@ -1,0 +1,74 @@
+package problem
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+const Limited Kind = "limited"
+
+var limitedKind = definition{
+	Kind:    Limited,
+	Meaning: "Deliveries have been waiting for 5 minutes because of a limit, and the backlog is growing.",
+	Reads:   justFreed,
+	Buttons: showLimits,
+}
+
+// justFreed has the growing backlogs for which an operator may just have freed a blocked or paused key. Their
+// rates are still those of the time before.
+var justFreed = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (map[string]bool, error) {
+	growing := read.Where(s.Receivers, func(r *read.Receiver) bool { return r.Grows && r.IsLimited() })
+	if len(growing) == 0 {
+		return nil, nil
+	}
+	freed, err := s.ChangedSince(ctx, st, s.At.Add(-time.Minute), func(a read.Action) bool {
+		return a.Action == "retry" || a.Action == "resume" || a.Filter.Status == "failed"
+	})
+	isFreed := map[string]bool{}
+	for _, r := range growing {
+		isFreed[r.Key] = slices.Contains(freed, r.Key) || slices.Contains(freed, "")
+	}
+	return isFreed, err
+})
+
+// limited finds backlogs that grow because of a limit. One that shrinks is the purpose of the limit.
+func limited(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range open {
+		hasOtherCause := r.IsBlocked() || r.Waits.Held > 0 || (r.EndpointsFail && r.Waits.Reason == flow.Deferred)
+		if !r.IsLimited() || !s.WaitsFor(r, read.LateAfter) || !r.Grows || justFreed.In(s)[r.Key] || hasOtherCause {
+			continue
+		}
+		grows := Finding{
+			Kind: Limited, Since: r.WaitsSince, Deliveries: r.Waits.Limited, Remedy: limitRemedy(r),
+			What: fmt.Sprintf("the backlog of %s is growing: %s", r.Name, r.Waits.Text),
+		}
+		if r.InPerMinute != nil {
+			grows.Details = []string{ratesText(*r.InPerMinute, r.DonePerMinute)}
+		}
+		found = append(found, causeOf(r, grows))
+	}
+	return found
+}
+
+// limitRemedy only advises a change of the limits if an operator can raise the one that the deliveries are waiting for.
+func limitRemedy(r *read.Receiver) Remedy {
+	if r.Waits.Reason == flow.Order || r.Waits.Reason == flow.Deferred {
+		return Remedy{
+			"Adding workers won't help, but shorter runs or more distinct keys will. To see what is running:", command.Running,
+		}
+	}
+	return Remedy{
+		"Adding workers won't help. This command shows the limits, and has flags to change them:", command.Limits(r.Key),
+	}
+}
+
+func showLimits(f Finding) []Button {
+	return []Button{{"Show the limits", f.page("limits", ""), Everyone}}
+}

@@ -1,0 +1,88 @@
+package problem
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+const ScheduleFailing Kind = "schedule_failing"
+
+var scheduleFailingKind = definition{
+	Kind: ScheduleFailing,
+	Meaning: "A schedule isn't working. Relays can't start it, they have been failing to fire it for 30 seconds, or it" +
+		" is 2 minutes overdue and you haven't removed it. This is also reported if its event has no receiver, or" +
+		" always has the same dedupe key.",
+	Reporters: []reporter{stoppedSchedules},
+	Unless:    allWritesRefused,
+	Remedy: always("Once you fix the cause, the schedule will fire for its latest missed time within about a minute. "+
+		"To list the schedules:", command.Schedules),
+	Buttons: showSchedules,
+}
+
+// stoppedSchedules finds the schedules that fire nothing.
+func stoppedSchedules(s *read.State) (found []Finding) {
+	var failing []read.Schedule
+	for _, one := range s.Schedules {
+		switch {
+		case one.Paused && len(one.OldRelays) > 0: // this is reported as OldRelay
+		case one.Failure != "":
+			failing = append(failing, one)
+		case one.NoEffect:
+			found = append(found, scheduleWithoutEffect(one))
+		}
+	}
+	if len(failing) > 0 {
+		found = append(found, failingSchedules(s, failing))
+	}
+	return found
+}
+
+func failingSchedules(s *read.State, failing []read.Schedule) Finding {
+	first := failing[0]
+	text := fmt.Sprintf("the schedule %s cannot start", first.Name)
+	if !first.DueSince.IsZero() {
+		text = fmt.Sprintf("the schedule %s was due at %s, but hasn't fired", first.Name, s.Clock(first.DueSince))
+	}
+	if len(failing) > 1 {
+		text += "; " + words.Count(len(failing)-1, "other schedule is", "other schedules are") + " failing too"
+	}
+	found := Finding{
+		Kind: ScheduleFailing, Since: first.DueSince, What: text, Details: []string{first.Failure},
+	}
+	if !first.Declared {
+		found.Otherwise = "If you no longer need it, run `" + removeSchedule(first.Name) + "`"
+		found.Remedy = Remedy{Advice: "Start the program that declares it. To see what is running:", Command: command.Processes}
+	}
+	return found
+}
+
+func scheduleWithoutEffect(one read.Schedule) Finding {
+	found := Finding{
+		Kind:    ScheduleFailing,
+		What:    fmt.Sprintf("the schedule %s has no effect", one.Name),
+		Details: []string{phrase.Brief(one.Error)},
+		Remedy: Remedy{
+			Advice: "Correct the event's name, or declare a receiver for it in the programs that run relays. " +
+				"To list the receivers:",
+			Command: command.Receivers,
+		},
+	}
+	if one.OneKey {
+		found.Remedy = Remedy{
+			Advice:  "Remove the dedupe key, or include the scheduled time in it. To list the schedules:",
+			Command: command.Schedules,
+		}
+	}
+	return found
+}
+
+// removeSchedule forgets a schedule that no program declares.
+func removeSchedule(name string) string {
+	return command.Schedules + " remove" + command.LastArgument(name)
+}
+
+func showSchedules(Finding) []Button { return []Button{{"Show the schedules", "schedules", Everyone}} }

@@ -1,0 +1,60 @@
+package problem
+
+import "github.com/waybill-go/waybill/internal/status/read"
+
+// kinds registers every kind of problem, with the most urgent first. A status lists its problems in this order.
+var kinds = []*definition{
+	&noStandbyKind,
+	&writesRefusedKind,
+	&rowSecurityKind,
+	&poolFullKind,
+	&queueDownKind,
+	&noRelayKind,
+	&noWorkerKind,
+	&crashingKind,
+	&quarantinedKind,
+	&lostRunsKind,
+	&undeclaredKind,
+	&incomingLateKind,
+	&sharedNameKind,
+	&unplannedKind,
+	&oldRelayKind,
+	&flowIgnoredKind,
+	&failingKind,
+	&expiringKind,
+	&slotsHeldKind,
+	&throttledKind,
+	&lateKind,
+	&isolatedKind,
+	&clockKind,
+	&blockedKind,
+	&batchBlockedKind,
+	&limitedKind,
+	&fallbackKind,
+	&failureUnreceivedKind,
+	&failedKind,
+	&incomingFailedKind,
+	&scheduleFailingKind,
+	&batchOverdueKind,
+	&missedKind,
+	&missedPrunedKind,
+	&unmatchedKind,
+	&unorderedKind,
+	&quietKind,
+	&leaseTooShortKind,
+	&pausedKind,
+	&abandonedKind,
+	&differentReceiversKind,
+	&foreignMessagesKind,
+	&pollingKind,
+	&oldTransactionKind,
+}
+
+// explainers say why the work of receivers waits. Each gets the receivers that no earlier one has explained, because
+// one cause must not look like several. So their order goes from the specific to the general.
+var explainers = []func(s *read.State, open []*read.Receiver) []Finding{
+	noStandby, writesRefused, queueDown, sharedNames, absentSubscribers, unserved, quarantined, crashing, oldRelays, hanging,
+	shortOfConnections, brokenWorkers, unavailable, slotsHeld, silentEndpoints, failing,
+	throttled, sharedLanes, lostRuns, isolated, stuck, lostMessages, late, refusals,
+	limited, quiet, overdue,
+}

@@ -1,0 +1,71 @@
+package selection
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Found is the result of ByOwnIDs.
+type Found struct {
+	port.Matches
+	Note string // describes Incoming and Partial
+}
+
+// CancelNote is the Note for a cancel. It is empty without incoming rows, because even a partial search finds all
+// deliveries that can be cancelled.
+func (f Found) CancelNote() string {
+	if f.Incoming == nil {
+		return ""
+	}
+	return f.Note
+}
+
+// ByOwnIDs restricts a filter to the events with the ids, if one is set. It returns an error if there is no such event.
+// store.Filter has no fields for these ids, because a program's own store would ignore them, and cancel everything.
+func ByOwnIDs(ctx context.Context, st store.Store, ids port.OwnIDs, filter *store.Filter) (found Found, err error) {
+	if ids == (port.OwnIDs{}) {
+		return found, nil
+	}
+	text := ids.DedupeKey + " " + ids.CorrelationID + " " + ids.MessageID
+	if utf8.ValidString(text) && !strings.Contains(text, "\x00") {
+		if found.Matches, err = port.Of(st).FindByOwnIDs(ctx, ids, filter.Since); err != nil {
+			return found, err
+		}
+	}
+	if len(found.Events)+len(found.Incoming) > port.SearchedEvents {
+		return found, input.Errorf("more than 100,000 events have %s: select them by receiver, name or time instead", ids)
+	}
+	if filter.Events != nil {
+		found.Events = slices.DeleteFunc(found.Events, func(id int64) bool { return !slices.Contains(filter.Events, id) })
+	}
+	var notes []string
+	if n := len(found.Incoming); n > 0 {
+		notes = append(notes, fmt.Sprintf("no relay has fired %s with %s yet: try again later, or prevent that with `%s`",
+			words.Count(n, "incoming row", "incoming rows"), ids, command.DeleteIncoming(found.Incoming[:min(n, 100)])))
+	}
+	if found.Partial {
+		period := ": to search older ones, add --since, or since: in the dashboard"
+		if !filter.Since.IsZero() {
+			period = ", and all since " + filter.Since.UTC().Format(time.DateTime) + " UTC"
+		}
+		notes = append(notes, "searched only the newest 100,000 events and those with owed or failed deliveries"+period)
+	}
+	switch found.Note = strings.Join(notes, "; "); {
+	case len(found.Events) > 0:
+		filter.Events = found.Events
+		return found, nil
+	case found.Incoming != nil:
+		return found, input.Errorf("%s", found.Note)
+	}
+	return found, input.NotFoundf("no matching event has %s", strings.Join(append([]string{ids.String()}, notes...), "; "))
+}
