@@ -23,7 +23,7 @@ import (
 // So nothing depends on the two oldest, and relays don't have to agree on who they are: if those two die or fall behind,
 // the others find the rows and take over.
 //
-// Notifications that only reach one process are never left to others. Its worker sends them when a run has freed a key.
+// If its own process wakes a relay, as after a run that has freed a key, the relay never leaves that work to others.
 
 // role is how a relay reacts to notifications.
 type role int32
@@ -49,7 +49,6 @@ const (
 type standbyState struct {
 	notified  bool // since the last poll
 	restUntil time.Time
-	direct    int64 // the store's count of direct notifications, at the last notification
 }
 
 // polled starts a rest if the poll has answered a notification.
@@ -64,9 +63,7 @@ func (r *Relay) hasRole(wanted role) bool { return role(r.role.Load()) == wanted
 // answerAt records a notification from the store, and returns when the relay has to claim.
 func (r *Relay) answerAt() time.Time {
 	r.roleNeeded.Send()
-	before := r.standby.direct
-	r.standby.direct = r.port.DirectNotifications(r.config.Lane)
-	if !r.hasRole(standby) || r.standby.direct != before {
+	if !r.hasRole(standby) {
 		r.expectMore()
 		return time.Now()
 	}

@@ -90,7 +90,7 @@ func (r *Relay) nextRead() time.Time {
 // idle reports whether a claim would find nothing. After an error only a claim shows that the
 // database works again, because a read-only one answers reads.
 func (r *Relay) idle() bool {
-	if r.expectsRows() || r.lane.lookExpired || r.lane.failed || r.lane.again.due() {
+	if r.expectsRows() || r.pollsForOthers() || r.lane.lookExpired || r.lane.failed || r.lane.again.due() {
 		return false
 	}
 	return time.Now().Before(r.lane.dueAt)

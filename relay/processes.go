@@ -41,6 +41,7 @@ func (r *Relay) process() store.Process {
 	state.Lease = r.lease.Seconds()
 	state.NoWindow = r.config.NoWindow && r.queue.limiter == nil
 	state.InMemory = r.queue.limiter != nil
+	state.Unwoken = r.isUnwoken(state)
 	state.Flow = true
 	state.Pauses = true
 	state.MaxLostRuns = r.config.MaxLostRuns

@@ -9,7 +9,7 @@
 //
 // To follow a delivery through the source, start with lane.go, which reads what is due and what is paused. window.go
 // decides how many messages may wait in the queue, and claim.go and enqueue.go send them. If the queue is in the
-// store's database, transaction.go does both in one transaction. wait.go decides when to poll again, and
+// store's database, transaction.go does both in one transaction. wait.go and listen.go decide when to poll again, and
 // fleet.go lets many relays share that polling. expiry.go keeps expired deliveries out of the queue.
 //
 // processes.go reports the relay in the process table, and reads what the workers have reported. services.go starts
@@ -81,6 +81,8 @@ type Config struct {
 	Hooks  Hooks
 }
 
+const defaultPoll = time.Second
+
 // limitedLease is the longest queue lease in a process. A message waits there for about a
 // second, unless it is behind long runs. Then another process should run the delivery.
 const limitedLease = 30 * time.Second
@@ -137,6 +139,8 @@ type Relay struct {
 	announced  clock.Signal   // the store has sent a notification, which other relays usually get too
 	notified   clock.Signal   // this process has work for the relay
 	listening  chan time.Time // since when notifications arrive
+
+	missesNotifications atomic.Bool // the store sends them, but they don't arrive
 }
 
 // queue is the queue of the lane.
@@ -153,6 +157,7 @@ type queue struct {
 	diverter   diverter
 	pauser     ability.Pauser
 	gatherer   gatherer
+	elected    elected
 }
 
 func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) queue {
@@ -164,6 +169,7 @@ func newQueue(given backend.TaskBackend, name string, lane waybill.LaneOptions) 
 	q.diverter = ability.Declared[diverter](given)
 	q.pauser = ability.Find[ability.Pauser](given)
 	q.gatherer = ability.Declared[gatherer](given)
+	q.elected = ability.Declared[elected](given)
 	return q
 }
 
@@ -174,7 +180,7 @@ func New(config Config) (*Relay, error) {
 	}
 	config.Lane = cmp.Or(config.Lane, waybill.DefaultLane)
 	config.BatchSize = cmp.Or(config.BatchSize, 100)
-	config.Poll = cmp.Or(config.Poll, time.Second)
+	config.Poll = cmp.Or(config.Poll, defaultPoll)
 	config.MaxLostRuns = cmp.Or(config.MaxLostRuns, 5)
 	config.Logger = cmp.Or(config.Logger, slog.Default())
 	info := config.Store.Info()

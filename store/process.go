@@ -34,6 +34,9 @@ type QueueState struct {
 	Lease   float64 `json:"lease,omitempty"`                    // of its messages, in seconds
 	Down    string  `json:"down,omitempty" dashboard:"show"`    // why the queue does not work
 	Polling string  `json:"polling,omitempty" dashboard:"show"` // why no notifications arrive
+	// Unwoken reports that new deliveries wait for the default poll, because a pooler drops their notifications and the
+	// relay's own process hasn't fired any.
+	Unwoken bool `json:"unwoken,omitempty"`
 	// NoWindow reports that the relay enqueues all due rows at once. Earlier releases do not report it.
 	NoWindow bool `json:"no_window,omitempty"`
 	// InMemory reports that the relay's messages end with its process.
@@ -102,6 +105,8 @@ type QueueState struct {
 	Trials *Trials `json:"trials,omitempty"`
 	// Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
 	Cancels bool `json:"cancels,omitempty"`
+	// BuiltInLease reports that some of the worker's receivers have a lease of 5 minutes because nobody has chosen one.
+	BuiltInLease bool `json:"built_in_lease,omitempty"`
 	// Foreign are the lanes in which a worker found messages of another program.
 	Foreign []string `json:"foreign,omitempty" dashboard:"show"`
 	// ForeignRelays are the relays of other stores from which a worker got a message in the last minute.

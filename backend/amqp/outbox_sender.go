@@ -90,6 +90,10 @@ func (s *sender) Room(string) (n int, more <-chan struct{}) {
 	return 0, s.election.mayHaveWon
 }
 
+// PollWithoutNotifications is how often the publisher looks for the messages of other processes behind a pooler. The
+// MySQL store polls at the same pace.
+func (*sender) PollWithoutNotifications() time.Duration { return 70 * time.Millisecond }
+
 // recheckRabbitMQ lets a process that has lost the election in an outage stand again. It has nothing to publish, so it
 // would never find out that the outage is over. It waits until it is needed, because each handover delays messages, and
 // its connection may be the kind that keeps failing.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/spare"
 )
 
@@ -21,6 +22,9 @@ func (b *Backend) EnqueueTx(ctx context.Context, tx any, queue string, messages 
 	own, ok := tx.(pgx.Tx)
 	if !ok || own.Conn() == nil || !sameDatabase(own.Conn().Config(), b.server) {
 		return fmt.Errorf("enqueue to River in %s: %w", b.place(), backend.ErrOtherDatabase)
+	}
+	if committer, ok := tx.(port.Committer); ok {
+		committer.AfterCommit(func() { b.wakeUnlessListening(queue) })
 	}
 	return b.insert(ctx, own, queue, messages)
 }
@@ -36,6 +40,7 @@ func (b *Backend) Enqueue(ctx context.Context, queue string, messages []waybill.
 	}
 	var result backend.EnqueueError
 	b.enqueue(ctx, queue, messages, &result)
+	b.wakeUnlessListening(queue)
 	b.reconnectAfter(result.Err)
 	if result.Err == nil && result.Rejected == nil {
 		return nil

@@ -19,6 +19,7 @@ const listenAgain = 5 * time.Second
 func (s *shared) listen(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := s.listenOnce(ctx)
+		s.listening.Store(false)
 		s.backend.reconnectAfter(err)
 		s.warn(ctx, "listening for river's jobs failed, polling until it works", err)
 		clock.Sleep(ctx, pollInterval)
@@ -45,6 +46,7 @@ func (s *shared) listenOnce(ctx context.Context) error {
 		if err := s.subscribe(ctx, conn.Conn(), notified); err != nil {
 			return err
 		}
+		s.listening.Store(notified)
 		s.pollDue.Send() // for jobs that were inserted before LISTEN
 		if err := s.receive(ctx, conn.Conn()); !errors.Is(err, context.DeadlineExceeded) {
 			return err
@@ -124,6 +126,16 @@ func (s *shared) poll(ctx context.Context) {
 		queues, err := s.queuesWithJobs(ctx)
 		s.warn(ctx, fetchFailed, err)
 		s.fetchSoon(queues...)
+	}
+}
+
+// wakeUnlessListening tells this process's consumers about the jobs that it has inserted, if no notification will.
+func (b *Backend) wakeUnlessListening(queue string) {
+	b.mu.Lock()
+	s := b.shared
+	b.mu.Unlock()
+	if s != nil && !s.listening.Load() {
+		s.fetchSoon(queue)
 	}
 }
 

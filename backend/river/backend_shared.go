@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -26,6 +27,7 @@ type shared struct {
 
 	consumers map[*consumer]bool // guarded by backend.mu
 	ready     chan struct{}      // closed when River's tables exist
+	listening atomic.Bool        // notifications arrive
 	pollDue   clock.Signal
 	joined    clock.Signal
 	recording chan struct{} // has room for one write of outcomes, so that fetches keep a connection

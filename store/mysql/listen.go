@@ -88,7 +88,7 @@ func (d *database) Listen(ctx context.Context, lane string, notify func()) error
 	return nil
 }
 
-func (d *database) DirectNotifications(lane string) int64 { return d.notifier.listeners.Direct(lane) }
+func (*database) WakeOnOwnWork(string, func(bool)) func() { return nil }
 
 func (d *database) watch(ctx context.Context, notify func(lane string)) error {
 	seen, err := d.look(ctx)

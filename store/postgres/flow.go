@@ -204,11 +204,7 @@ func (o *operations) writeTurnRequests(ctx context.Context, ended []turns.Ended,
 	if err := o.planned().send(ctx, o.unflushed(insert)...); err != nil || len(requested) == 0 {
 		return err
 	}
-	o.afterCommit(func() { // a relay of this process needs no notification from the database
-		for _, lane := range lanes {
-			o.listeners.Notify(lane)
-		}
-	})
+	o.afterCommit(func() { o.relays.wake(lanes) })
 	return nil
 }
 
@@ -217,7 +213,7 @@ func (o *operations) requestStatement(into *[]int64, requests []turns.NewRequest
 	allowed := []string{}
 	now := time.Now()
 	for _, lane := range lanes {
-		if !o.listeners.Has(lane) && o.notices.allow(lane, now) {
+		if len(o.relays.of(lane)) == 0 && o.notices.allow(lane, now) {
 			allowed = append(allowed, lane)
 		}
 	}

@@ -44,8 +44,6 @@ func (o *operations) Listen(ctx context.Context, lane string, notify func()) err
 	return fmt.Errorf("listen for notifications: %w", err)
 }
 
-func (o *operations) DirectNotifications(lane string) int64 { return o.listeners.Direct(lane) }
-
 func (o *operations) listen(ctx context.Context, notify func(lane string)) error {
 	l := &listener{operations: o, notify: notify}
 	err := o.within(ctx, func(ctx context.Context) (err error) {
@@ -199,7 +197,7 @@ func (s *Store) Notify(ctx context.Context, lane string) error {
 	if o.pollOnly || !o.notices.allow(lane, time.Now()) {
 		return nil
 	}
-	if err := o.send(ctx, o.notifyLane(lane)...); err != nil {
+	if err := o.WriteAndNotify(ctx, lane); err != nil {
 		return fmt.Errorf("notify the relays: %w", err)
 	}
 	return nil
@@ -225,9 +223,9 @@ func (o *operations) laneOf(receiver string) string { return rows.ReceiverLane(o
 
 // notifyFired returns the statements that notify the lanes of placeholders and of deliveries that are due now, within
 // the limit. Relays find what is due later by polling.
-func (o *operations) notifyFired(plans []*waybill.Plan, placeholderLanes []string) (statements []statement) {
+func (o *operations) notifyFired(plans []*waybill.Plan, placeholderLanes []string) (statements []statement, notified []string) {
 	if o.pollOnly {
-		return nil
+		return nil, nil
 	}
 	now := time.Now()
 	lanes := slices.Clone(placeholderLanes)
@@ -261,7 +259,7 @@ func (o *operations) notifyFired(plans []*waybill.Plan, placeholderLanes []strin
 		}
 		statements = append(statements, o.adapt(query(new([]int64), read, notifyAloneSQL, o.dueChannel(), spare)))
 	}
-	return statements
+	return statements, slices.Concat(allowed, spare)
 }
 
 // notifyAloneSQL sends notifications beyond the limit, unless another open transaction has done so. It never waits.

@@ -72,6 +72,8 @@ func (o *operations) transaction(ctx context.Context, txType string, f txFunc) e
 		if handle, ok := tx.handle.(pgx.Tx); ok {
 			in.tx.handle = receiverTx{handle, handle.Conn().PgConn().Conn()}
 		}
+	} else if handle, ok := tx.handle.(pgx.Tx); ok && relayed.From(ctx).OwnTransaction {
+		in.tx.handle = ownTx{handle, in}
 	}
 	if err := f(ctx, in.tx.handle, in.store()); err != nil {
 		return err
@@ -318,6 +320,14 @@ func (o *operations) endAbandoned() []statement {
 }
 
 func (o *operations) timeoutText() string { return fmt.Sprint(max(1, o.timeout.Milliseconds())) }
+
+// ownTx is a port.Committer.
+type ownTx struct {
+	pgx.Tx
+	in *operations
+}
+
+func (tx ownTx) AfterCommit(f func()) { tx.in.afterCommit(f) }
 
 // receiverTx refuses Commit, because the receiver's writes would be committed without its success.
 type receiverTx struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -21,18 +22,28 @@ var fired sync.Map
 type firedNames struct {
 	sync.Mutex
 	recent
+	byApplication atomic.Bool
 }
 
 // Fired records an event for store.QueueState.Fired. An event counts for the program that has planned it.
 func Fired(ctx context.Context, registry *waybill.Registry, plan *waybill.Plan) {
 	if value, found := fired.Load(registry); found && plan.Suppressed == "" && !relayed.From(ctx).Planned {
 		names := value.(*firedNames)
+		if firing := relayed.From(ctx); !firing.OwnTransaction && !firing.OnBehalf() && waybill.DeliveryFrom(ctx) == nil {
+			names.byApplication.Store(true)
+		}
 		names.Lock()
 		defer names.Unlock()
 		if len(names.recent) < maxFired {
 			names.add(plan.Event.Name, 24*time.Hour)
 		}
 	}
+}
+
+// ApplicationHasFired reports whether the program has fired an event outside its relays and receivers.
+func ApplicationHasFired(registry *waybill.Registry) bool {
+	value, found := fired.Load(registry)
+	return found && value.(*firedNames).byApplication.Load()
 }
 
 // addFired adds the names to a row. Its first call for a registry begins to collect them.

@@ -176,7 +176,7 @@ func (f foreign) Poll(ctx context.Context, names []string) (map[string]store.Lan
 
 func (foreign) FindWork(context.Context) (Work, error) { return Work{}, nil }
 
-func (foreign) DirectNotifications(string) int64 { return 0 }
+func (foreign) WakeOnOwnWork(string, func(bool)) func() { return nil }
 
 func (foreign) AckStartsOthers(string) bool { return true }
 

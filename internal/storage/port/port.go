@@ -61,9 +61,9 @@ type Driver interface {
 	Poll(ctx context.Context, lanes []string) (map[string]store.Lane, Work, error)
 	// FindWork is Poll without lanes.
 	FindWork(ctx context.Context) (Work, error)
-	// DirectNotifications counts the notifications for a lane that have only reached this process. An ack sends one if
-	// it makes room for the next delivery of a key or limit.
-	DirectNotifications(lane string) int64
+	// WakeOnOwnWork calls wake when this process has made work for a lane, and store.Store.Listen won't report it. wake
+	// must not block. The result is nil if the store doesn't rely on the server's notifications.
+	WakeOnOwnWork(lane string, wake func(allLanes bool)) (stop func())
 
 	// Retake gives a run its row back under LateClaim, unless anyone has claimed or settled the row since the take. It
 	// undoes the attempt or the release that the worker has recorded for that run. Only call it in a transaction that
@@ -180,4 +180,10 @@ type Work struct {
 type Disconnecter interface {
 	// Disconnect closes the network connection, so that the server rolls back. Any goroutine may call it.
 	Disconnect() error
+}
+
+// Committer is a transaction that the PostgreSQL store has begun for one of Waybill's own steps.
+type Committer interface {
+	// AfterCommit calls f once the transaction has committed. f must not block.
+	AfterCommit(f func())
 }

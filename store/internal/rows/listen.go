@@ -2,8 +2,6 @@ package rows
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/waybill-go/waybill/internal/storage/port/hint"
@@ -17,7 +15,6 @@ type ListenFunc func(ctx context.Context, notify func(lane string)) error
 type Listeners struct {
 	mu      sync.Mutex
 	current *listening
-	direct  map[string]int64 // the calls of Notify for each lane
 }
 
 // listening is one run of a ListenFunc.
@@ -88,14 +85,11 @@ func (l *Listeners) notify(s *listening, lane string) {
 	s.ready = true
 }
 
-// Has reports whether Notify would reach a call for this lane.
-func (l *Listeners) Has(lane string) bool {
+// IsListening reports whether the source's notifications arrive.
+func (l *Listeners) IsListening() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.current == nil || !l.current.ready {
-		return false
-	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(l.current.calls)), func(c call) bool { return c.lane == lane })
+	return l.current != nil && l.current.ready
 }
 
 // Notify notifies the calls of Listen in this process directly. It does nothing until the source listens.
@@ -103,19 +97,8 @@ func (l *Listeners) Notify(lane string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.current != nil && l.current.ready {
-		if l.direct == nil {
-			l.direct = map[string]int64{}
-		}
-		l.direct[lane]++
 		l.current.notify(lane)
 	}
-}
-
-// Direct is port.Driver.DirectNotifications.
-func (l *Listeners) Direct(lane string) int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.direct[lane]
 }
 
 func (s *listening) notify(lane string) {

@@ -1,0 +1,92 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/store"
+)
+
+// noNotifications is the wait before the relay listens again where no notifications
+// arrive, because only an operator can change that.
+const noNotifications = 10 * time.Minute
+
+// listen waits for notifications until ctx ends. While none can arrive, the relay is still woken for the work
+// of its own process, and finds other rows by polling.
+func (r *Relay) listen(ctx context.Context) {
+	stopWaking := r.port.WakeOnOwnWork(r.config.Lane, r.wake)
+	expectsNotifications := stopWaking != nil
+	if expectsNotifications {
+		defer stopWaking()
+	}
+	r.missesNotifications.Store(expectsNotifications) // it takes seconds to find out that none arrive
+	report := func(err error) {
+		r.missesNotifications.Store(expectsNotifications && err != nil)
+		r.state.update(func(state *store.QueueState) { state.Polling = textOf(err) })
+		if r.config.Hooks.Listening != nil {
+			r.config.Hooks.Listening(r.config.Lane, err)
+		}
+	}
+	// A producer that has inserted an incoming row notifies without a lane.
+	ctx = hint.With(ctx, func(h *hint.Hints) { h.AllLanes = r.services.Notified })
+	for failures := 1; ctx.Err() == nil; failures++ {
+		began := time.Now()
+		listening := false
+		err := r.store.Listen(ctx, r.config.Lane, func() {
+			if listening {
+				r.announced.Send()
+				return
+			}
+			listening = true
+			report(nil)
+			offer(r.listening, time.Now())
+		})
+		if ctx.Err() != nil {
+			return
+		}
+		if time.Since(began) > retryWait.Max {
+			failures = 1
+		}
+		wait := outageWait(failures)
+		if errors.Is(err, store.ErrNoNotifications) {
+			wait = noNotifications
+		}
+		report(err)
+		r.log.Warn("no notifications, so rows are found by polling",
+			"error", err, "again_in", wait.Round(time.Millisecond).String())
+		clock.Sleep(ctx, wait)
+	}
+}
+
+// offer sends a value, unless the last one has not been received yet.
+func offer[T any](to chan<- T, value T) {
+	select {
+	case to <- value:
+	default:
+	}
+}
+
+// wake is called when this process has made work for the lane.
+func (r *Relay) wake(allLanes bool) {
+	if allLanes {
+		r.services.Notified()
+	}
+	r.notified.Send()
+}
+
+// elected is a queue that only has room in one process at a time. The others can't deliver their own work, so without
+// notifications that one has to poll often. It can afford to, because the cost doesn't grow with the fleet.
+type elected interface{ PollWithoutNotifications() time.Duration }
+
+func (r *Relay) pollsForOthers() bool { return r.queue.elected != nil && r.missesNotifications.Load() }
+
+// isUnwoken returns store.QueueState.Unwoken.
+func (r *Relay) isUnwoken(state store.QueueState) bool {
+	behindPooler := r.missesNotifications.Load() && strings.Contains(state.Polling, store.ErrNoNotifications.Error())
+	return behindPooler && r.config.Poll == defaultPoll && !r.pollsForOthers() && !heartbeat.ApplicationHasFired(r.store.Info().Registry)
+}
