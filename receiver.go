@@ -101,10 +101,11 @@ type Options struct {
 	// Delay is the time between the event and the first run. Defaults to none.
 	Delay time.Duration
 	// Lease is how long a delivery stays reserved for a worker that has gone silent, before another worker may run it.
-	// Defaults to 5 minutes. If you shorten it, set Timeout too, or longer runs will time out.
+	// Defaults to 5 minutes, or to the value of [Registry.SetDefaultLease]. If you shorten it here, set Timeout too, or
+	// longer runs will time out.
 	Lease time.Duration
 	// Timeout is how long a run may take before its context is cancelled. It can be longer than Lease, because the
-	// worker keeps extending the lease. Defaults to Lease.
+	// worker keeps extending the lease. Defaults to the receiver's own Lease, or else to 5 minutes.
 	//
 	// If the receiver ignores its context, the worker waits for as long again, but for at least a minute and until the
 	// first Lease is over. A result within that time counts as usual. After that, the worker records a failed attempt.
@@ -177,6 +178,7 @@ type Receiver struct {
 	keyed     bool           // Targets calls Flow.Key
 	decoder   *Registry      // has the event types for Flow.Key
 	renamedTo string         // the current key, if Key is a former one
+	leaseSource
 }
 
 // Accepts returns an error if the receiver cannot run the event in this program,

@@ -29,6 +29,8 @@ type Registry struct {
 	keeps      map[string]time.Duration // EventOptions.Keep, by the name of the event
 	schedules  []Schedule
 	errs       []error
+
+	defaultLease time.Duration // 0 unless the program has set one
 }
 
 // NewRegistry returns an empty registry.
@@ -50,7 +52,9 @@ func (r *Registry) Add(receiver Receiver) {
 }
 
 func (r *Registry) add(receiver Receiver) {
+	receiver.leaseSource = receiver.declaredLeaseSource()
 	receiver.Options = receiver.withDefaults()
+	r.applyDefaultLease(&receiver)
 	receiver.Events = slices.Clone(receiver.Events)
 	if receiver.Event == "" && len(receiver.Events) > 0 {
 		receiver.Event, receiver.Events = receiver.Events[0], receiver.Events[1:]

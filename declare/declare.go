@@ -5,6 +5,8 @@
 //
 // A file looks like this:
 //
+//	default_lease: 80s                # optional; see waybill.Registry.SetDefaultLease
+//
 //	receivers:
 //	  - key: crm.sync                 # required: names the receiver in the database
 //	    event: order.placed           # required: also order.*, or '*' for every event
@@ -144,6 +146,9 @@ func LoadWith(reg *waybill.Registry, path string, opts Options) error {
 	if len(f.mistakes) > 0 {
 		return f.err()
 	}
+	if f.defaultLease != 0 {
+		reg.SetDefaultLease(f.defaultLease)
+	}
 	for _, lane := range lanes {
 		reg.AddLane(lane, f.lanes[lane])
 	}
@@ -176,9 +181,10 @@ type file struct {
 	sources  map[*yaml.Node]*section // of merged fields
 	log      *slog.Logger            // nil for a first look at a section
 
-	renames    []rename
-	retentions []retention
-	schedules  []schedule
+	renames      []rename
+	retentions   []retention
+	schedules    []schedule
+	defaultLease time.Duration
 }
 
 type mistake struct {
@@ -229,9 +235,10 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 		f.readEvents(f.section(section, "events: "))
 	}
 	f.readSchedules(top)
+	f.readDefaultLease(top)
 	top.finish()
 	switch {
-	case list == nil && len(f.mistakes)+len(f.schedules) == 0:
+	case list == nil && len(f.mistakes)+len(f.schedules) == 0 && f.defaultLease == 0:
 		f.fail(root.Line, "the file declares no receivers: begin it with receivers: and a list")
 	case list == nil:
 	case list.Kind != yaml.SequenceNode:
@@ -248,6 +255,15 @@ func (f *file) read(data []byte) (lanes []string, receivers []waybill.Receiver) 
 		}
 	}
 	return lanes, receivers
+}
+
+func (f *file) readDefaultLease(top *section) {
+	f.defaultLease = top.duration("default_lease")
+	probe := waybill.NewRegistry()
+	probe.SetDefaultLease(f.defaultLease)
+	if f.defaultLease != 0 && probe.Err() != nil {
+		top.fail("default_lease", "%v", probe.Err())
+	}
 }
 
 func (f *file) readLanes(all *section) (names []string) {

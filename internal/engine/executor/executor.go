@@ -22,6 +22,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/gate"
+	"github.com/waybill-go/waybill/internal/base/leasesource"
 	"github.com/waybill-go/waybill/internal/engine/outage"
 	"github.com/waybill-go/waybill/internal/engine/quarantine"
 	"github.com/waybill-go/waybill/internal/engine/record"
@@ -188,6 +190,9 @@ func (e *Executor) describe() store.Process {
 	}
 	reports.Isolated = e.isolation.report()
 	reports.Cancels = e.driver.CanInterrupt()
+	reports.BuiltInLease = slices.ContainsFunc(e.registry.Receivers(""), func(r *waybill.Receiver) bool {
+		return leasesource.Of(r) == leasesource.BuiltIn && slices.Contains(e.config.Lanes, r.Lane)
+	})
 	if e.config.PlainRate != nil {
 		reports.PlainTasks = e.config.PlainRate(e.created)
 	}

@@ -28,7 +28,7 @@ func (e *Executor) run(ctx context.Context, r *run, handler Handler) outcome {
 	ctx, stop := r.lease.Context(ctx)
 	defer stop()
 	// A run ends before its lease anyway, and one without a limit must not see a deadline.
-	if timeout := r.receiver.Timeout; timeout != d.Lease && timeout != stored.Forever {
+	if timeout := r.receiver.Timeout; (timeout != d.Lease || r.extendsLease()) && timeout != stored.Forever {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, waybill.ErrTimeout)
 		defer cancel()
@@ -71,7 +71,7 @@ func (e *Executor) blame(ctx context.Context, r *run, o outcome, began time.Time
 	switch cause, f := context.Cause(ctx), o.failure; {
 	case errors.Is(cause, waybill.ErrStopping) && !f.ofCommit && !f.Cancelled:
 		o.kind = stopped
-	case errors.Is(cause, waybill.ErrLeaseLost) && r.receiver.Timeout > r.delivery.Lease: // it wasn't extended
+	case errors.Is(cause, waybill.ErrLeaseLost) && r.extendsLease(): // the extensions have failed
 		return o.excuse(unableDelay)
 	case f.timedOut && !f.Deferred && r.delivery.MaxAttempts != 1 && e.poolTimedOutSince(began):
 		f.Text = "the connection pool was full: " + f.Text

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/leasesource"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -34,6 +35,12 @@ const (
 
 var errAbandoned = errors.New("the receiver did not return")
 
+// extendsLease reports whether the lease has to be extended for the run to get its whole timeout. The registry's default
+// lease always is, because its margin must not shorten a timeout that was chosen without it.
+func (r *run) extendsLease() bool {
+	return r.receiver.Timeout > r.delivery.Lease || leasesource.Of(r.receiver) == leasesource.Registry
+}
+
 // extend keeps the lease of a run until stop is called. A run whose timeout fits into its lease needs that only if it
 // continues after ctx has ended. An earlier extension would make a REPEATABLE READ transaction of the run fail.
 func (e *Executor) extend(ctx context.Context, r *run) (stop func()) {
@@ -54,7 +61,7 @@ func (e *Executor) extend(ctx context.Context, r *run) (stop func()) {
 	}
 	// Most runs end long before their first extension, and need no goroutine.
 	var prevent func() bool
-	if receiver.Timeout > d.Lease {
+	if r.extendsLease() {
 		prevent = time.AfterFunc(min(time.Second, time.Until(r.lease.Deadline())-d.Lease/3*2), keep).Stop
 	} else {
 		// Most receivers return when ctx ends. The wait is a small part of the time that the lease has left in the

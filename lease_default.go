@@ -1,0 +1,44 @@
+package waybill
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/leasesource"
+)
+
+// SetDefaultLease sets the lease of all receivers that don't have an [Options.Lease], whether you declare them before or
+// after this call. It is how long their running jobs wait if a machine is lost, or if a worker is killed behind a
+// connection pooler. We recommend 80 seconds, which is the shortest lease that lets runs survive a database outage of a
+// minute. Call it before you open the store.
+//
+// Timeouts stay as they are, because workers keep extending this lease. That could break a transaction, so [OnTx]
+// receivers keep the lease of 5 minutes. The Outboxes have short leases of their own.
+func (r *Registry) SetDefaultLease(lease time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if lease < time.Second {
+		r.fail(fmt.Errorf("a default lease of %s is too short: use at least 1s", lease))
+		return
+	}
+	r.defaultLease = lease
+	for _, receiver := range r.receivers {
+		r.applyDefaultLease(receiver)
+	}
+}
+
+func (r *Registry) applyDefaultLease(receiver *Receiver) {
+	if r.defaultLease != 0 && receiver.leaseSource != leasesource.Fixed {
+		receiver.Lease, receiver.leaseSource = r.defaultLease, leasesource.Registry
+	}
+}
+
+type leaseSource = leasesource.Source
+
+// declaredLeaseSource is for a receiver that doesn't have its defaults yet.
+func (r *Receiver) declaredLeaseSource() leaseSource {
+	if r.Lease != 0 || r.RunTx != nil {
+		return leasesource.Fixed
+	}
+	return leasesource.BuiltIn
+}
