@@ -44,6 +44,9 @@ func (d *database) Diagnose(ctx context.Context) (port.Diagnosis, error) {
 		case setting != "":
 			found.ReadOnly, found.ReadOnlySetting = true, setting
 		}
+		if err := s.findIdleTransaction(&found.Idle, variables); err != nil {
+			return found, err
+		}
 		err = s.findOldTransaction(&found, variables)
 		return found, err
 	})
@@ -139,5 +142,30 @@ func (s *step) findOldTransaction(into *port.Diagnosis, of settings) error {
 	}
 	account, err := s.readAccount()
 	into.Warnings = append(into.Warnings, warning+"GRANT PROCESS ON *.* TO "+account+";")
+	return err
+}
+
+// findIdleTransaction looks for a transaction that has been silent for 15 s while a Fire waits for one of its keys. InnoDB
+// doesn't offer a cheap list of the locks that nobody waits for. A user who lacks the privileges finds nothing.
+func (s *step) findIdleTransaction(into *port.IdleTransaction, of settings) error {
+	waits := `requesting_engine_transaction_id AS waiter, blocking_engine_transaction_id AS holder FROM performance_schema.data_lock_waits`
+	if of.isMariaDB() {
+		waits = `requesting_trx_id AS waiter, blocking_trx_id AS holder FROM information_schema.innodb_lock_waits`
+	}
+	read := func(r scan.Row, _ *struct{}) error {
+		return r.Scan(scan.Time(&into.Since), &into.Who, &into.Connection)
+	}
+	_, err := query(s, read, `
+SELECT @now - p.time * 1000000, CONCAT(p.user, ' at ', p.host, ', connection ', p.id), p.id
+  FROM information_schema.innodb_trx AS w
+       STRAIGHT_JOIN (SELECT `+waits+`) AS waits ON waiter = w.trx_id
+       JOIN information_schema.innodb_trx AS h ON h.trx_id = holder
+       JOIN information_schema.processlist AS p ON p.id = h.trx_mysql_thread_id
+ WHERE w.trx_state = 'LOCK WAIT' AND LOCATE(' waybill_key ', w.trx_query) > 0
+   AND p.db = DATABASE() AND p.command = 'Sleep' AND p.time >= 15
+ ORDER BY p.time DESC LIMIT 1`)
+	if sqldb.KindOf(err).OfRequest() {
+		return nil
+	}
 	return err
 }

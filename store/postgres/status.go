@@ -150,6 +150,9 @@ func (o *operations) Diagnose(ctx context.Context) (port.Diagnosis, error) {
 	if err := o.addReplicas(ctx, &state); err != nil {
 		return port.Diagnosis{}, err
 	}
+	if err := o.addIdleTransaction(ctx, &state); err != nil {
+		return port.Diagnosis{}, err
+	}
 	state.MissingStandby, err = o.missingStandby(ctx)
 	if err != nil {
 		return port.Diagnosis{}, err
@@ -182,7 +185,7 @@ SELECT size.bytes, oldest.began, COALESCE(oldest.who, ''), COALESCE(oldest.kind,
   FROM (` + sizeSQL + `) AS size (bytes)
   LEFT JOIN LATERAL (
        SELECT began,
-              format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid), '', pid
+              ` + sessionNameSQL + `, '', pid
          FROM activity AS a
         CROSS JOIN LATERAL (SELECT COALESCE(xact_start + ` + clockOffsetSQL + `, (
               SELECT minute FROM waybill.tally

@@ -44,8 +44,8 @@ func TestOnlyAnOrderIsAReasonToCancelAnUnplannedEvent(t *testing.T) {
 
 func TestAnOldTransactionIsEndedByItsSession(t *testing.T) {
 	for want, diagnosis := range map[string]port.Diagnosis{
-		`psql "$WAYBILL_STORE" -c 'SELECT pg_terminate_backend(4711)'`: {PID: 4711},
-		"KILL 12;": {Connection: 12},
+		`psql "$WAYBILL_STORE" -c 'SELECT pg_terminate_backend(4711)'`: {Holder: port.Holder{PID: 4711}},
+		"KILL 12;": {Holder: port.Holder{Connection: 12}},
 	} {
 		s, _ := stateOfCRM(flow.Rules{})
 		s.Database = diagnosis

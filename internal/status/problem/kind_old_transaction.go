@@ -6,6 +6,7 @@ import (
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/storage/port"
 )
 
 const OldTransaction Kind = "old_transaction"
@@ -13,8 +14,8 @@ const OldTransaction Kind = "old_transaction"
 var oldTransactionKind = definition{
 	Kind: OldTransaction,
 	Meaning: "For 5 minutes, a transaction, a replica or a replication slot has been preventing the cleanup of dead " +
-		"rows, which slows down the relays.",
-	Reporters: []reporter{oldTransaction},
+		"rows, which slows down the relays. Or an idle transaction is blocking a key that it has fired.",
+	Reporters: []reporter{idleTransaction, oldTransaction},
 	Remedy: always("End the transaction in the program that opened it, then check that the problem clears:",
 		command.WatchStatus),
 }
@@ -23,7 +24,8 @@ var oldTransactionKind = definition{
 // keep every row that was deleted since it began.
 func oldTransaction(s *read.State) []Finding {
 	since := s.Database.OldestTransaction
-	if !s.IsOlder(since, read.LateAfter) {
+	isReported := !s.Database.Idle.Since.IsZero() && s.Database.Idle.Holder == s.Database.Holder
+	if !s.IsOlder(since, read.LateAfter) || isReported {
 		return nil
 	}
 	found := Finding{
@@ -58,16 +60,44 @@ func oldTransaction(s *read.State) []Finding {
 				"This SQL shows its id:",
 			Command: "XA RECOVER;",
 		}
-	case s.Database.Connection != 0:
-		found.Remedy = Remedy{ // MySQL's client doesn't accept a URL, so this can't be a command for a shell
-			Advice:  "If you don't need the transaction, end it with this SQL:",
-			Command: fmt.Sprintf("KILL %d;", s.Database.Connection),
-		}
-	case s.Database.PID != 0:
-		found.Remedy = Remedy{
-			Advice:  "If you don't need the transaction, end it:",
-			Command: command.PSQL(fmt.Sprintf("SELECT pg_terminate_backend(%d)", s.Database.PID)),
-		}
+	default:
+		found.Remedy = endTransaction(s.Database.Holder, "")
 	}
 	return []Finding{found}
+}
+
+// idleTransaction finds a transaction that blocks Fire, usually because its machine was lost before the commit.
+func idleTransaction(s *read.State) []Finding {
+	idle := s.Database.Idle
+	if idle.Since.IsZero() {
+		return nil
+	}
+	setting := "idle_in_transaction_session_timeout"
+	if idle.Connection != 0 {
+		setting = "wait_timeout"
+	}
+	return []Finding{{
+		Kind: OldTransaction, Since: idle.Since,
+		What: fmt.Sprintf("a transaction has fired an event and then been idle since %s, which blocks every Fire with the same key",
+			s.Clock(idle.Since)),
+		Details: []string{phrase.Brief(idle.Who)},
+		Remedy:  endTransaction(idle.Holder, "Set "+setting+" for your application, so that the server ends such transactions. "),
+	}}
+}
+
+// endTransaction returns no remedy if the session is unknown.
+func endTransaction(of port.Holder, firstAdvice string) Remedy {
+	switch {
+	case of.Connection != 0:
+		return Remedy{ // MySQL's client doesn't accept a URL, so this can't be a command for a shell
+			Advice:  firstAdvice + "If you don't need the transaction, end it with this SQL:",
+			Command: fmt.Sprintf("KILL %d;", of.Connection),
+		}
+	case of.PID != 0:
+		return Remedy{
+			Advice:  firstAdvice + "If you don't need the transaction, end it:",
+			Command: command.PSQL(fmt.Sprintf("SELECT pg_terminate_backend(%d)", of.PID)),
+		}
+	}
+	return Remedy{}
 }

@@ -3,6 +3,7 @@ package port
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/store"
@@ -15,9 +16,21 @@ type Diagnosis struct {
 	FullAt          int      // max_connections, if all of them are in use
 	Warnings        []string `dashboard:"show"` // for the status
 
-	// If a session holds the oldest transaction, one of these identifies it.
+	Holder // of the oldest transaction, if that is a session
+	Idle   IdleTransaction
+}
+
+// Holder identifies the session that has a transaction.
+type Holder struct {
 	PID        int    // in PostgreSQL
 	Connection uint64 // in MySQL
+}
+
+// IdleTransaction has fired an event, and keeps others from firing the same key.
+type IdleTransaction struct {
+	Since time.Time // of its last statement; zero if there is no such transaction
+	Who   string    `dashboard:"show"`
+	Holder
 }
 
 // Diagnose is Driver.Diagnose for any store. A wrapper still gets its call of Database, because it can change the result.
@@ -27,7 +40,7 @@ func (p Port) Diagnose(ctx context.Context) (Diagnosis, error) {
 		diagnosed := found.Transaction
 		found.Database, err = p.given.Database(ctx)
 		if found.Transaction != diagnosed { // never advise ending a different session than the one that the status names
-			found.PID, found.Connection = 0, 0
+			found.Holder = Holder{}
 		}
 	}
 	return found, err

@@ -1,0 +1,51 @@
+package problem
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/status/read"
+)
+
+// lockTakenAfter is when a new worker has had the time to take the lock that shows a kill.
+const lockTakenAfter = 15 * time.Second
+
+// PoolerHints has at most one hint, which says what a pooler or proxy costs these lanes, and what to set. It leaves out
+// what the team has already dealt with, and older releases, which don't have the remedies.
+func PoolerHints(b *read.Backlog, lanes ...*read.Lane) []string {
+	var slowToStart, parts []string
+	slowToRestart := false
+	for _, lane := range lanes {
+		isUnwoken := lane.Relays > 0 && slices.ContainsFunc(b.ReceiversOf(lane.Name), func(r *read.Receiver) bool { return r.DonePerMinute > 0 })
+		for _, p := range b.Processes {
+			switch report := b.Reports[p.ID]; {
+			case !slices.Contains(p.Lanes, lane.Name):
+			case p.Kind == "relay":
+				isUnwoken = isUnwoken && report.Unwoken
+			case report.BuiltInLease && report.Server == "" && b.IsOlder(p.StartedAt, lockTakenAfter):
+				slowToRestart = true
+			}
+		}
+		if isUnwoken {
+			slowToStart = append(slowToStart, lane.Name)
+		}
+	}
+	if slowToRestart {
+		parts = append(parts, "Waybill can't tell when a worker is killed, as is usual behind a pooler or proxy, so its jobs would wait "+
+			"up to 5 minutes; to cut that to 80 seconds, call SetDefaultLease(80 * time.Second) on your registry, "+
+			"or add \"default_lease: 80s\" to your receivers file")
+	}
+	if len(slowToStart) > 0 {
+		advice := "connect a relay directly to the database, or poll more often with --poll 200ms or the option Poll"
+		if !slices.ContainsFunc(slowToStart, func(name string) bool { return b.Lane(name).AsynqQueue == "" }) {
+			advice = "connect one of your Asynq servers directly to the database"
+		}
+		parts = append(parts, "a pooler drops the notifications for "+b.ListLanes(slowToStart...)+
+			", so jobs from other processes start up to a second late; to avoid this, "+advice)
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	return []string{strings.Join(parts, ". Also, ")}
+}

@@ -1,0 +1,43 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+)
+
+// idleSQL finds a transaction that has fired an event and then gone silent, as it does if its machine is lost. It counts
+// if another Fire is waiting for it. Requests with a deadline rarely wait at the moment of the read, so after a minute it
+// is enough that it has locked an ordered key. The locks are only read if a transaction is idle.
+//
+// The server hides the state of other roles' sessions from a role without pg_read_all_stats.
+const idleSQL = `
+WITH idle AS MATERIALIZED (
+       SELECT * FROM pg_stat_activity
+        WHERE datname = current_database() AND state = 'idle in transaction'
+          AND state_change < transaction_timestamp() - interval '15 seconds'
+), firing AS MATERIALIZED (
+       SELECT pid, relation = /*name*/'waybill.flow_lock'::regclass AS has_ordered_key FROM pg_locks
+        WHERE relation IN (/*name*/'waybill.flow_lock'::regclass, /*name*/'waybill.event'::regclass)
+          AND mode = 'RowExclusiveLock' AND EXISTS (SELECT FROM idle))
+SELECT state_change + ` + clockOffsetSQL + `, ` + sessionNameSQL + `, pid
+  FROM idle JOIN firing USING (pid)
+ WHERE (has_ordered_key AND state_change < transaction_timestamp() - interval '1 minute')
+    OR pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM firing)
+ ORDER BY state_change LIMIT 1`
+
+// sessionNameSQL describes a row of pg_stat_activity.
+const sessionNameSQL = `format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid)`
+
+func (o *operations) addIdleTransaction(ctx context.Context, state *port.Diagnosis) error {
+	read := func(r scan.Row, _ *struct{}) error {
+		return r.Scan(scan.Time(&state.Idle.Since), &state.Idle.Who, &state.Idle.PID)
+	}
+	_, err := find(ctx, o, "look for idle transactions", read, idleSQL)
+	if sqldb.IsDenied(err) { // some administrators revoke the statistics views
+		return nil
+	}
+	return err
+}
