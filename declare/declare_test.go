@@ -217,3 +217,19 @@ func TestUnreadableFile(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultLease(t *testing.T) {
+	const crm = "receivers: [{key: crm, event: a, http: 'https://crm.example'}]\n"
+	reg, err := load(t, crm+"default_lease: 80s")
+	if err != nil || reg.Receiver("crm").Lease != 80*time.Second || reg.Receiver("crm").Timeout != 5*time.Minute {
+		t.Errorf("got %+v, %v", reg.Receiver("crm"), err)
+	}
+	if _, err := load(t, "default_lease: 80s"); err != nil {
+		t.Errorf("a file for a program whose receivers are in Go: %v", err)
+	}
+	for _, bad := range []string{"80ms", "0s", "-1s", "soon", "[80s]"} {
+		if _, err := load(t, crm+"default_lease: "+bad); err == nil || !strings.Contains(err.Error(), ":2: default_lease") {
+			t.Errorf("%s: got %v", bad, err)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 )
@@ -161,9 +162,9 @@ SELECT @now - p.time * 1000000, CONCAT(p.user, ' at ', p.host, ', connection ', 
        STRAIGHT_JOIN (SELECT `+waits+`) AS waits ON waiter = w.trx_id
        JOIN information_schema.innodb_trx AS h ON h.trx_id = holder
        JOIN information_schema.processlist AS p ON p.id = h.trx_mysql_thread_id
- WHERE w.trx_state = 'LOCK WAIT' AND LOCATE(' waybill_key ', w.trx_query) > 0
+ WHERE w.trx_state = 'LOCK WAIT' AND LOCATE(@keys, w.trx_query) > 0
    AND p.db = DATABASE() AND p.command = 'Sleep' AND p.time >= 15
- ORDER BY p.time DESC LIMIT 1`)
+ ORDER BY p.time DESC LIMIT 1`, named.Args{"keys": name(s.db.Name("key"))})
 	if sqldb.KindOf(err).OfRequest() {
 		return nil
 	}

@@ -1,0 +1,49 @@
+package problem
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/storage/flow"
+	"github.com/waybill-go/waybill/store"
+)
+
+func TestOneHintNamesWhatAPoolerStillCosts(t *testing.T) {
+	const lease, poll, server = "SetDefaultLease", "--poll 200ms", "Asynq servers"
+	unwoken, builtIn := store.QueueState{Unwoken: true}, store.QueueState{BuiltInLease: true}
+	for name, c := range map[string]struct {
+		relay, worker store.QueueState
+		change        func(*read.State)
+		want          string
+	}{
+		"both":               {relay: unwoken, worker: builtIn, want: lease + poll},
+		"one process":        {worker: builtIn, want: lease},
+		"a chosen lease":     {relay: unwoken, want: poll},
+		"the team has acted": {},
+		"kills are detected": {worker: store.QueueState{BuiltInLease: true, Server: "1"}},
+		"a new worker":       {worker: builtIn, change: func(s *read.State) { s.Processes[1].StartedAt = noon }},
+		"no work":            {relay: unwoken, change: func(s *read.State) { s.Receivers[0].DonePerMinute = 0 }},
+		"an Outbox":          {relay: unwoken, change: func(s *read.State) { s.Lanes[0].AsynqQueue = "default" }, want: server},
+		"one direct relay": {relay: unwoken, change: func(s *read.State) {
+			s.Processes = append(s.Processes, store.Process{ID: "direct", Kind: "relay", Lanes: []string{"default"}})
+		}},
+	} {
+		s, r := stateOfCRM(flow.Rules{})
+		r.DonePerMinute, s.Lanes = 5, []*read.Lane{{Name: r.Lane, Relays: 1, Workers: 1}}
+		s.Processes[0].Lanes, s.Processes[1].Lanes = []string{r.Lane}, []string{r.Lane}
+		s.Reports = map[string]store.QueueState{s.Processes[0].ID: c.relay, s.Processes[1].ID: c.worker}
+		if c.change != nil {
+			c.change(s)
+		}
+		hints, got := Verdict{}.Hints(s), ""
+		for _, remedy := range []string{lease, poll, server} {
+			if strings.Contains(strings.Join(hints, ""), remedy) {
+				got += remedy
+			}
+		}
+		if got != c.want || len(hints) != min(1, len(c.want)) {
+			t.Errorf("%s: got %q, want one hint with %q", name, hints, c.want)
+		}
+	}
+}
