@@ -25,7 +25,7 @@ const (
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/store/mysql/... " +
 		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
 	features    = "@/internal/feature/... @/internal/taskrows"
-	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/advice/... @/internal/status/... @/internal/connect/..."
+	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/planner/... @/internal/status/... @/internal/connect/..."
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )
 
@@ -48,7 +48,7 @@ var layerRules = []layerRule{
 	{reason: "the stores are built from these", packages: "@/internal/storage/...", forbidden: adapters + " " + aboveStores},
 	{
 		reason: "only features can plug into a store", packages: "@/store/...",
-		forbidden: "@/internal/engine/... @/internal/advice/... @/internal/status/... @/internal/connect/... @/internal/feature/figures",
+		forbidden: "@/internal/engine/... @/internal/planner/... @/internal/status/... @/internal/connect/... @/internal/feature/figures",
 	},
 	{
 		reason:    "stores, relays and workers meet only in the database",
@@ -61,6 +61,7 @@ var layerRules = []layerRule{
 		reason: "only the tools of operators write command lines", packages: "@/store/... @/relay @/worker/...",
 		forbidden: "@/internal/status/command",
 	},
+	{reason: "the status doesn't need the planner", packages: "@/internal/status/...", forbidden: "@/internal/planner/..."},
 
 	// A program links only the clients that it uses.
 	{reason: "another client", packages: "@/store/postgres", forbidden: allClients, except: "github.com/jackc/..."},

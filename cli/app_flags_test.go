@@ -21,9 +21,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/declare"
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/export"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/files"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/spellings"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -103,7 +103,7 @@ func TestSpellingsInFlags(t *testing.T) {
 	})
 	spell(t, "--stale-cost", spellings.Durations, func(text string) (any, error) { return parseStaleCost(text) })
 	spell(t, "--arrivals-from", spellings.Times, func(text string) (any, error) {
-		jobs, err := export.Read(strings.NewReader(text), "file", export.Format{})
+		jobs, err := files.Read(strings.NewReader(text), "file", files.Format{})
 		if err != nil {
 			return nil, err
 		}
@@ -269,7 +269,7 @@ func TestPrintedValuesAreRead(t *testing.T) {
 	t.Parallel()
 	now := spellings.Moment
 	for _, d := range []time.Duration{232 * time.Millisecond, 68 * time.Second, 15 * time.Minute, 39 * time.Hour, 2000 * 24 * time.Hour} {
-		for _, text := range []string{d.String(), ops.Span(d), advice.Span(d.Seconds()), advice.Length(d.Seconds()), advice.Short(d.Seconds())} {
+		for _, text := range []string{d.String(), ops.Span(d), planner.Span(d.Seconds()), planner.Length(d.Seconds()), planner.Short(d.Seconds())} {
 			if got, err := parse.Duration(text); got != d {
 				t.Errorf("%q is %s, %v; want %s", text, got, err, d)
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/ops"
@@ -95,10 +95,10 @@ that, use "bridge batches cancel" instead.`,
 				}
 				if busy > 0 {
 					fmt.Fprintf(cmd.OutOrStdout(), busyFormat(c.Action), busy)
-					fmt.Fprintln(cmd.OutOrStdout(), advice.StillRunning(c.Running))
+					fmt.Fprintln(cmd.OutOrStdout(), phrase.StillRunning(c.Running))
 				}
 				if own.DedupeKey != "" && cancelled > 0 {
-					fmt.Fprintln(cmd.OutOrStdout(), advice.KeyStaysInUse)
+					fmt.Fprintln(cmd.OutOrStdout(), phrase.KeyStaysInUse)
 				}
 				if note := found.CancelNote(); note != "" { // a script must not assume that nothing will be sent
 					return errors.New(note)

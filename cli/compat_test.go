@@ -12,8 +12,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/demo"
-	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/base/buildinfo"
+	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/compat"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -150,7 +150,7 @@ func TestCompatibleJSON(t *testing.T) {
 			{"show delivery", "1", ops.DeliveryDetails{}},
 			{"show event", "1", ops.EventDetails{}},
 			{"show --payload", "id=1", []ops.EventDetails{}},
-			{"size", "--live --backlog 100 --workers 2 --run 1s --table", advice.Report{}},
+			{"size", "--live --backlog 100 --workers 2 --run 1s --table", planner.Report{}},
 			{"size", "--run 1s --arrivals-from " + b.file("jobs.csv", "0\n1\n"), fileJSON{}},
 			{"simulate", "--backlog 100 --no-window", sizing.Result{}},
 			{"demo", "--store= --backend local --file -", demo.Summary{}},

@@ -3,7 +3,7 @@ package cli
 import (
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/advice/export"
+	"github.com/waybill-go/waybill/internal/planner/files"
 	page "github.com/waybill-go/waybill/internal/test/documented"
 )
 
@@ -15,6 +15,6 @@ func TestDocumentedLimits(t *testing.T) {
 		"log lines buffered while the output is blocked": maxLogQueue,
 		"events of `demo --file`":                        maxDemoEvents,
 		"size of `demo --file`":                          maxDemoBytes,
-		"lines of `--arrivals-from`":                     export.MaxRows,
+		"lines of `--arrivals-from`":                     files.MaxRows,
 	})
 }

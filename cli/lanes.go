@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/cli/internal/legacy"
-	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -41,7 +41,7 @@ func (a *app) printLanes(out io.Writer, report *ops.Report) {
 			receivers = append(receivers, receiverCell(key))
 		}
 		lanes.add(lane.Name, fmt.Sprint(tildeIf(estimated), lane.Owed), lane.Relays, lane.Workers,
-			advice.Span(lane.QueueLease), strings.Join(receivers, ", "))
+			planner.Span(lane.QueueLease), strings.Join(receivers, ", "))
 	}
 	lanes.lastLeft = true
 	lanes.print(out)

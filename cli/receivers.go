@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -79,7 +79,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 			events = strings.Join(*d.Events, ", ")
 		}
 		table.add(receiverCell(d.Receiver), events, d.Lane,
-			advice.Span(d.Lease), advice.Span(d.Timeout), attempts)
+			planner.Span(d.Lease), planner.Span(d.Timeout), attempts)
 	}
 	table.print(out)
 	printFlows(out, declarations)
@@ -141,7 +141,7 @@ func printSubscribers(out io.Writer, declarations []ops.Declaration) {
 func daysAndHours(seconds float64) string {
 	const day = 24 * 60 * 60
 	if seconds < day {
-		return advice.Span(float64(int(seconds)))
+		return planner.Span(float64(int(seconds)))
 	}
 	hours := int(seconds) % day / int(time.Hour/time.Second)
 	return fmt.Sprintf("%dd%dh", int(seconds)/day, hours)

@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) replayCommand() *cobra.Command {
-	var r replay
+	var r replayFlags
 	cmd := &cobra.Command{
 		Use:   "replay EVENT… | replay --receiver KEY [EVENT…] | replay --all-receivers",
 		Short: "Deliver past events to receivers that missed them",
@@ -64,13 +64,13 @@ If a receiver is declared in Go, run this command from the program that declares
 	return cmd
 }
 
-type replay struct {
+type replayFlags struct {
 	action
 	ops.ReplayRequest
 	all bool
 }
 
-func (r *replay) check() error {
+func (r *replayFlags) check() error {
 	switch {
 	case r.all && r.Receivers != nil:
 		return usagef("use --receiver or --all-receivers, not both")
@@ -82,7 +82,7 @@ func (r *replay) check() error {
 	return nil
 }
 
-func (r *replay) run(cmd *cobra.Command, st store.Store) error {
+func (r *replayFlags) run(cmd *cobra.Command, st store.Store) error {
 	var did ops.Replayed
 	r.done = "replayed"
 	r.question = func(string) string {

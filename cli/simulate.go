@@ -13,8 +13,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/legacy"
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/export"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/files"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
@@ -24,11 +24,11 @@ import (
 type simulateFlags struct {
 	scenario     string
 	simulation   sizing.Simulation
-	workers      advice.Workers
+	workers      planner.Workers
 	fault        sizing.Fault
 	staleCost    string
 	arrivalsFrom string
-	format       export.Format
+	format       files.Format
 	notes        []string // on how the file was read
 	lane         string
 	plot         string
@@ -150,15 +150,15 @@ func simulateUntil(ctx context.Context, s sizing.Simulation) (sizing.Result, err
 
 // drawSimulation runs the simulation without and with the window, and writes the chart of both.
 func drawSimulation(ctx context.Context, f *simulateFlags, rows int) error {
-	var without, with advice.Timeline
-	for _, timeline := range []*advice.Timeline{&without, &with} {
+	var without, with planner.Timeline
+	for _, timeline := range []*planner.Timeline{&without, &with} {
 		s := f.simulation
 		s.NoWindow, s.Watch = timeline == &without, timeline.Watch
 		if _, err := simulateUntil(ctx, s); err != nil {
 			return err
 		}
 	}
-	chart := advice.WindowChart(simulationTitle(f.scenario, f.simulation, rows), f.simulation, &without, &with)
+	chart := planner.WindowChart(simulationTitle(f.scenario, f.simulation, rows), f.simulation, &without, &with)
 	return writePlot(f.plot, chart.SVG())
 }
 
@@ -210,7 +210,7 @@ func (f *simulateFlags) complete(cmd *cobra.Command) (err error) {
 func simulationTitle(scenario string, s sizing.Simulation, rows int) string {
 	return fmt.Sprintf("%s: %s, %s, runs of %s, a queue lease of %s",
 		scenario, words.Count(rows, "delivery", "deliveries"), words.Count(s.Workers, "slot", "slots"),
-		advice.Short(s.Run.Seconds()), advice.Span(s.Lease.Seconds()))
+		planner.Short(s.Run.Seconds()), planner.Span(s.Lease.Seconds()))
 }
 
 func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
@@ -222,13 +222,13 @@ func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
 	lines := newTable(2)
 	switch result.End {
 	case sizing.EndSettled:
-		lines.add("all deliveries finished after", advice.Short(result.Finish))
+		lines.add("all deliveries finished after", planner.Short(result.Finish))
 	case sizing.EndCollapsed:
 		lines.add("never clears", fmt.Sprintf("%s finished in %s, and then workers only got stale messages",
-			words.Count(result.Settled, "delivery", "deliveries"), advice.Short(result.Finish)))
+			words.Count(result.Settled, "delivery", "deliveries"), planner.Short(result.Finish)))
 	case sizing.EndLimit:
 		lines.add("stopped early", fmt.Sprintf("%s had finished after %s, when the simulation ran out of steps",
-			words.Count(result.Settled, "delivery", "deliveries"), advice.Short(result.Finish)))
+			words.Count(result.Settled, "delivery", "deliveries"), planner.Short(result.Finish)))
 	}
 	if f.freeSlots > 0 {
 		lines.add("slots kept free for other receivers", words.Grouped(f.freeSlots))
@@ -236,7 +236,7 @@ func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
 	if s.Arrivals > 0 || s.DueAt != nil {
 		lines.add("largest backlog", words.Grouped(result.LargestBacklog))
 		lines.add("median wait of new deliveries", fmt.Sprintf("%s (p99: %s)",
-			advice.Short(result.UsualWait), advice.Short(result.LongWait)))
+			planner.Short(result.UsualWait), planner.Short(result.LongWait)))
 	}
 	stale := words.Grouped(result.StaleMessages)
 	if result.Predicted != nil && result.Predicted.Converges {
@@ -244,11 +244,11 @@ func (f *simulateFlags) print(out io.Writer, result sizing.Result) {
 	}
 	lines.add("stale messages", stale)
 	lines.add("most messages in the queue", words.Grouped(result.DeepestQueue))
-	lines.add("longest wait in the queue", advice.Short(result.LongestWait))
+	lines.add("longest wait in the queue", planner.Short(result.LongestWait))
 	lines.add("database writes per delivery", fmt.Sprintf("%.2f", result.WritesPerRow))
 	if len(s.Faults) > 0 {
 		lines.add("deliveries hit by the failure", words.Grouped(result.Hit))
-		lines.add("all of them finished after", advice.Short(result.Recovery))
+		lines.add("all of them finished after", planner.Short(result.Recovery))
 	}
 	lines.print(out)
 	if f.notes != nil {
@@ -269,7 +269,7 @@ func (a *app) readArrivals(cmd *cobra.Command, f *simulateFlags) error {
 		}
 		if jobs.Minutes != nil {
 			return fmt.Errorf("%s counts more than the %s deliveries that a simulation can have: use a part of it, or bridge size",
-				f.arrivalsFrom, words.Grouped(export.MaxRows))
+				f.arrivalsFrom, words.Grouped(files.MaxRows))
 		}
 		s.DueAt, s.RunTimes, f.notes = jobs.Due, jobs.Runs, jobs.Notes
 		if jobs.Missing != "" {

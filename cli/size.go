@@ -15,9 +15,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli/internal/legacy"
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/export"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/files"
+	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -35,7 +35,7 @@ const (
 const staleCostUsage = "time that a worker spends on a stale message, or full for a whole run"
 
 type sizeFlags struct {
-	advice.Question
+	planner.Question
 	staleCost string
 	live      bool
 	lane      string
@@ -43,16 +43,16 @@ type sizeFlags struct {
 	table     bool
 	plot      string
 	file      string
-	format    export.Format
+	format    files.Format
 	since     time.Time
 	growth    float64
 
-	trace   *traffic.Trace // nil if the answer is based on averages
-	running advice.Workers // as measured
+	trace   *replay.Trace   // nil if the answer is based on averages
+	running planner.Workers // as measured
 }
 
 func (a *app) sizeCommand() *cobra.Command {
-	f := sizeFlags{Question: advice.Question{Load: sizing.NewLoad(0)}}
+	f := sizeFlags{Question: planner.Question{Load: sizing.NewLoad(0)}}
 	cmd := withJSON(&cobra.Command{
 		Use:   "size",
 		Short: "Calculate how many slots and how long a lease a load needs",
@@ -178,18 +178,18 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	return nil
 }
 
-func (f *sizeFlags) asJSON(flags *pflag.FlagSet, r *advice.Report) any {
+func (f *sizeFlags) asJSON(flags *pflag.FlagSet, r *planner.Report) any {
 	if f.file != "" {
 		return fileJSON{r.Slots, r.WaitGoal, r.UsualWait, r.LongWait, r.Replay, r.Doubt, f.trace.Notes}
 	}
 	if firstGiven(flags, []string{"wait", "since", "growth"}) == "" {
-		r = advice.FromAverages(r)
+		r = planner.FromAverages(r)
 	}
 	return legacy.SizeJSON(flags, r)
 }
 
 // addWorkerFlags adds the flags that size and simulate share.
-func addWorkerFlags(flags *pflag.FlagSet, w *advice.Workers, slots *int, rateLimit *float64) {
+func addWorkerFlags(flags *pflag.FlagSet, w *planner.Workers, slots *int, rateLimit *float64) {
 	flags.IntVar(slots, "slots", 0, "slots of all workers together")
 	flags.IntVar(&w.Processes, "processes", 0, "number of workers that share the slots (default 1)")
 	flags.IntVar(&w.Receivers, "receiver-count", 0, "number of receivers that each worker runs (default 1)")
@@ -287,15 +287,15 @@ func (f *sizeFlags) noAnswer(cmd *cobra.Command, err error) error {
 }
 
 // checkOf returns why --check fails, and its exit status.
-func checkOf(r *advice.Report) (reason string, status error) {
-	switch unknown := advice.Inconclusive(r); {
+func checkOf(r *planner.Report) (reason string, status error) {
+	switch unknown := planner.Inconclusive(r); {
 	case unknown != "":
 		return unknown, exitUnknown
 	case r.TooFewSlots():
-		return advice.Shortfall(r), exitTooShort
-	case r.Verdict == advice.TooShort:
+		return planner.Shortfall(r), exitTooShort
+	case r.Verdict == planner.TooShort:
 		return "the queue lease is too short", exitTooShort
-	case r.Verdict == advice.Tight:
+	case r.Verdict == planner.Tight:
 		return "less than 20% of the queue lease is in reserve", exitTight
 	}
 	return "", nil
@@ -311,7 +311,7 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) error {
 	if err != nil {
 		return err
 	}
-	q := advice.Measured(f.lane, running, st.Info().Registry)
+	q := planner.Measured(f.lane, running, st.Info().Registry)
 	q.Load.StaleCost = f.Load.StaleCost
 	since := f.since
 	keepGiven(cmd, func() { f.Question = q })
@@ -330,7 +330,7 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) error {
 	return a.readLane(cmd, st, f)
 }
 
-func (f *sizeFlags) print(out io.Writer, r *advice.Report) {
+func (f *sizeFlags) print(out io.Writer, r *planner.Report) {
 	paragraphs := r.Paragraphs()
 	if r.Live != nil && r.Live.Limits != "" && r.Replay == nil { // a replay has them in its answer
 		limits := strings.Split(r.Live.Limits, "\n")
@@ -351,7 +351,7 @@ func (f *sizeFlags) print(out io.Writer, r *advice.Report) {
 		fmt.Fprintln(out)
 	}
 	if r.Live != nil {
-		for _, line := range advice.Measurements(r.Live, r) {
+		for _, line := range planner.Measurements(r.Live, r) {
 			fmt.Fprintln(out, printable(line))
 		}
 	} else if f.check && r.Verdict != "" {
@@ -363,26 +363,26 @@ func (f *sizeFlags) print(out io.Writer, r *advice.Report) {
 	}
 }
 
-func printLeases(out io.Writer, rows []advice.Row) {
+func printLeases(out io.Writer, rows []planner.Row) {
 	leases := newTable(0, "LEASE", "START IN TIME", "STALE MESSAGES", "FINISHED AFTER", "")
 	leases.lastLeft = true
 	for _, row := range rows {
-		stale, finish := words.Grouped(row.StaleMessages), advice.Short(row.Finish)
+		stale, finish := words.Grouped(row.StaleMessages), planner.Short(row.Finish)
 		if !row.Converges {
 			stale, finish = "all", "never"
 		}
-		leases.add(advice.Span(row.Lease), words.Grouped(row.Holds), stale, finish, row.Note)
+		leases.add(planner.Span(row.Lease), words.Grouped(row.Holds), stale, finish, row.Note)
 	}
 	leases.print(out)
 }
 
 // draw writes the figures and charts of the dashboard's sizing page to a file.
-func draw(r *advice.Report, path string) error {
+func draw(r *planner.Report, path string) error {
 	lane := ""
 	if r.Live != nil {
 		lane = r.Live.Lane
 	}
-	sheet, err := advice.SheetOf(r, lane)
+	sheet, err := planner.SheetOf(r, lane)
 	if err != nil {
 		return err
 	}

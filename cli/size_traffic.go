@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/export"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
 	"github.com/waybill-go/waybill/internal/base/runtimes"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/files"
+	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -28,7 +28,7 @@ var (
 	runFlags  = []string{"run", "cv", "p50", "p99"}
 )
 
-func addFormatFlags(flags *pflag.FlagSet, f *export.Format) {
+func addFormatFlags(flags *pflag.FlagSet, f *files.Format) {
 	flags.StringVar(&f.TimeColumn, "time-column", "", "`column` with the arrival times")
 	flags.StringVar(&f.TimeUnit, "time-unit", "", "`unit` of numeric times")
 	flags.StringVar(&f.DateOrder, "date-order", "", "dmy or mdy")
@@ -51,7 +51,7 @@ func firstGiven(flags *pflag.FlagSet, names ...[]string) string {
 }
 
 // readExport reads the file of --arrivals-from. A typed run time replaces those in the file.
-func (a *app) readExport(cmd *cobra.Command, path string, format export.Format) (*export.Jobs, error) {
+func (a *app) readExport(cmd *cobra.Command, path string, format files.Format) (*files.Jobs, error) {
 	if err := format.Check(); err != nil {
 		return nil, usagef("%v", err)
 	}
@@ -62,7 +62,7 @@ func (a *app) readExport(cmd *cobra.Command, path string, format export.Format) 
 		return nil, err
 	}
 	defer in.close()
-	jobs, err := export.Read(in, in.name, format)
+	jobs, err := files.Read(in, in.name, format)
 	a.unusedIf(err == nil && jobs.Runs != nil, cmd, "the file has the run times", "cv", "p99")
 	return jobs, err
 }
@@ -120,13 +120,13 @@ func (a *app) readFile(cmd *cobra.Command, f *sizeFlags) error {
 	return nil
 }
 
-func traceOf(jobs *export.Jobs) *traffic.Trace {
-	t := traffic.FromTimes(jobs.Start, jobs.Due, jobs.Runs)
+func traceOf(jobs *files.Jobs) *replay.Trace {
+	t := replay.FromTimes(jobs.Start, jobs.Due, jobs.Runs)
 	t.Notes, t.Missing, t.Interval = jobs.Notes, jobs.Missing, jobs.Interval.Seconds()
 	if jobs.Minutes != nil {
-		var periods []traffic.Period
+		var periods []replay.Period
 		for _, period := range jobs.Periods {
-			periods = append(periods, traffic.Period{From: period.From.Seconds(), To: period.To.Seconds()})
+			periods = append(periods, replay.Period{From: period.From.Seconds(), To: period.To.Seconds()})
 		}
 		t.SetSample(periods, jobs.Minutes)
 	}
@@ -138,29 +138,29 @@ func (a *app) readLane(cmd *cobra.Command, st store.Store, f *sizeFlags) (err er
 	if firstGiven(cmd.Flags(), loadFlags, runFlags) != "" {
 		return nil
 	}
-	f.Question = advice.ForPeriod(f.Question, f.since, time.Now())
-	f.trace, err = traffic.OfLane(cmd.Context(), st, f.lane, f.since)
+	f.Question = planner.ForPeriod(f.Question, f.since, time.Now())
+	f.trace, err = replay.OfLane(cmd.Context(), st, f.lane, f.since)
 	switch {
 	case err == nil:
-	case f.Wait > 0 || !f.since.IsZero() || errors.Is(err, traffic.ErrExplained):
+	case f.Wait > 0 || !f.since.IsZero() || errors.Is(err, replay.ErrExplained):
 		return f.noAnswer(cmd, fmt.Errorf("replay lane %s: %w", f.lane, err))
-	case !errors.Is(err, traffic.ErrTooFew):
+	case !errors.Is(err, replay.ErrTooFew):
 		a.log.Warn("history not replayed, so the answer is based on averages", "error", err)
 	}
 	return cmd.Context().Err()
 }
 
 // answer replays the traffic if there is any, and otherwise calculates with averages.
-func (f *sizeFlags) answer(flags *pflag.FlagSet) (forecast *advice.Report, err error) {
+func (f *sizeFlags) answer(flags *pflag.FlagSet) (forecast *planner.Report, err error) {
 	q := f.Question
 	q.Load.Arrivals *= f.growth
 	if f.trace == nil {
-		return advice.New(q)
+		return planner.New(q)
 	}
 	if f.live { // for the leases, the timeouts and the JSON of the current load
 		current := q
 		current.Wait = 0
-		if forecast, err = advice.New(current); err != nil {
+		if forecast, err = planner.New(current); err != nil {
 			return nil, err
 		}
 	}
@@ -168,20 +168,20 @@ func (f *sizeFlags) answer(flags *pflag.FlagSet) (forecast *advice.Report, err e
 	if !flags.Changed("rate-limit") {
 		q.Load.RateLimit = 0 // the trace has the receivers' own limits
 	}
-	replay, err := advice.NewReplay(q, f.trace, f.growth, f.running)
+	replay, err := planner.NewReplay(q, f.trace, f.growth, f.running)
 	if err != nil {
 		return nil, err
 	}
-	return advice.WithReplay(forecast, replay), nil
+	return planner.WithReplay(forecast, replay), nil
 }
 
 // fileJSON has those keys of a report that a file can answer.
 type fileJSON struct {
-	Slots     int            `json:"slots_needed,omitempty"`
-	WaitGoal  float64        `json:"wait_goal_seconds"`
-	UsualWait float64        `json:"usual_wait_seconds"`
-	LongWait  float64        `json:"long_wait_seconds"`
-	Replay    *advice.Replay `json:"replay"`
-	Doubt     string         `json:"doubt,omitempty"`
-	Notes     []string       `json:"notes,omitempty"`
+	Slots     int             `json:"slots_needed,omitempty"`
+	WaitGoal  float64         `json:"wait_goal_seconds"`
+	UsualWait float64         `json:"usual_wait_seconds"`
+	LongWait  float64         `json:"long_wait_seconds"`
+	Replay    *planner.Replay `json:"replay"`
+	Doubt     string          `json:"doubt,omitempty"`
+	Notes     []string        `json:"notes,omitempty"`
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/export"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/files"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/sizing"
 )
@@ -41,14 +41,14 @@ func TestSizeFromCounts(t *testing.T) {
 			t.Errorf("a minute's jobs at once: %+v", got)
 		}
 		// The minutes outside a sample count too. A real one would take too long to replay here.
-		jobs, err := export.Read(strings.NewReader(counts(4, 60, 1)), "counts.csv", export.Format{})
+		jobs, err := files.Read(strings.NewReader(counts(4, 60, 1)), "counts.csv", files.Format{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		jobs.Runs = slices.Repeat([]time.Duration{time.Second}, len(jobs.Due))
-		jobs.Minutes, jobs.Periods = slices.Repeat([]float64{19 * 60}, 1000), []export.Period{{To: 4 * time.Minute}}
+		jobs.Minutes, jobs.Periods = slices.Repeat([]float64{19 * 60}, 1000), []files.Period{{To: 4 * time.Minute}}
 		trace := traceOf(jobs)
-		replay, err := advice.NewReplay(advice.Question{Load: sizing.NewLoad(0)}, trace, 1, advice.Workers{})
+		replay, err := planner.NewReplay(planner.Question{Load: sizing.NewLoad(0)}, trace, 1, planner.Workers{})
 		if err != nil || replay.Needed != 20 || !replay.Sampled || trace.Interval != 60 {
 			t.Errorf("a sample with an interval of %g s: %+v, %v", trace.Interval, replay, err)
 		}

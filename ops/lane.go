@@ -9,10 +9,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/internal/advice/books"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/feature/figures"
+	"github.com/waybill-go/waybill/internal/planner/coverage"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -70,7 +70,7 @@ type Measurement struct {
 	withBooks
 }
 
-type withBooks = books.Attached
+type withBooks = coverage.Attached
 
 // Measure measures a running lane. The queue may be nil. If it does not answer, package sizing
 // estimates its depth from the rows.
@@ -162,7 +162,7 @@ func measureLane(
 // readHistory reads the newest attempts, and adds up the rest of the week unless the history is too large.
 func (m *Measurement) readHistory(ctx context.Context, st store.Store, now *read.Backlog, lane string, mostIDs int64) error {
 	const sums = 2000
-	week, err := books.Open(ctx, st, now, lane, time.Time{}, sums)
+	week, err := coverage.Open(ctx, st, now, lane, time.Time{}, sums)
 	keys := read.KeysOf(now.ReceiversOf(lane))
 	if err != nil || len(keys) == 0 { // without any, History would return the attempts of all lanes
 		return err
@@ -174,13 +174,13 @@ func (m *Measurement) readHistory(ctx context.Context, st store.Store, now *read
 		week.Enter(m.Attempts)
 		week.Balance()
 	} else {
-		week, err = books.Shared(ctx, fmt.Sprint(mostIDs, " ", lane), func() (*books.Books, error) {
+		week, err = coverage.Shared(ctx, fmt.Sprint(mostIDs, " ", lane), func() (*coverage.Books, error) {
 			err := week.SurveyIfSmall(ctx, mostIDs)
 			week.Balance()
 			return week, err
 		})
 	}
-	m.withBooks = books.Attach(week)
+	m.withBooks = coverage.Attach(week)
 	return err
 }
 

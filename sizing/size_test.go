@@ -170,7 +170,7 @@ func TestHarderLoadWaitsLonger(t *testing.T) {
 	})
 }
 
-// An error stands for times without an end. Package advice has such tests for all kinds of questions.
+// An error stands for times without an end. Package planner has such tests for all kinds of questions.
 func TestAnotherWorkerNeverTakesLonger(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/planner/plot"
 )
 
 // drawing is a stack of panels above one time axis. part_chart.html turns it into SVG.

@@ -188,7 +188,7 @@ func (s schemas) of(t reflect.Type) *schema {
 	case reflect.Pointer:
 		return s.of(t.Elem())
 	case reflect.Struct:
-		name := cmp.Or(schemaNames[t.String()], t.String())
+		name := cmp.Or(schemaNames[t.String()], strings.Replace(t.String(), "planner.", "advice.", 1)) // as released
 		if s.all[name] == nil {
 			described := &schema{Type: "object", Properties: map[string]*schema{}}
 			s.all[name] = described
@@ -301,7 +301,7 @@ func (s schemas) compare(t *testing.T) {
 func readComments(t *testing.T) map[string]string {
 	t.Helper()
 	comments := map[string]string{}
-	for name, folder := range map[string]string{"web": ".", "ops": "../ops", "store": "../store", "backend": "../backend", "sizing": "../sizing", "advice": "../internal/advice"} {
+	for name, folder := range map[string]string{"web": ".", "ops": "../ops", "store": "../store", "backend": "../backend", "sizing": "../sizing", "planner": "../internal/planner"} {
 		files, err := os.ReadDir(folder)
 		if err != nil {
 			t.Fatal(err)

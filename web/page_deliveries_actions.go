@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -153,10 +153,10 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 		text += fmt.Sprintf("; %d running, which %s", busy, tense(a, "go on", "would go on"))
 	}
 	if busy > 0 {
-		text += "; " + advice.StillRunning(a.Running)
+		text += "; " + phrase.StillRunning(a.Running)
 	}
 	if filter.own.DedupeKey != "" && n > 0 {
-		text += "; " + advice.KeyStaysInUse
+		text += "; " + phrase.KeyStaysInUse
 	}
 	return Change{Count: n, Text: text, Note: filter.found.CancelNote()}, err
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/planner"
+	traffic "github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -28,11 +28,11 @@ var sizingSection = section{
 
 // Lane compares how long messages of a lane wait in the queue with its queue lease.
 type Lane struct {
-	advice.Lane
-	QueueLease float64        `json:"queue_lease_seconds"`
-	Advice     *advice.Report `json:"advice"`            // null if Missing says why
-	Missing    string         `json:"missing,omitempty"` // what the advice lacks
-	Plan       *Plan          `json:"plan,omitempty"`
+	planner.Lane
+	QueueLease float64         `json:"queue_lease_seconds"`
+	Advice     *planner.Report `json:"advice"`            // null if Missing says why
+	Missing    string          `json:"missing,omitempty"` // what the advice lacks
+	Plan       *Plan           `json:"plan,omitempty"`
 }
 
 // lanePage is a Lane as the pages and the API show it.
@@ -43,8 +43,8 @@ type lanePage struct {
 	Picture    *picture  `json:"-"`
 
 	trace     *traffic.Trace // nil if nothing is replayed
-	underused bool           // the lane couldn't use all its slots during a backlog
-	halts     []string       // why deliveries aren't running, whatever the forecast says
+	underused bool          // the lane couldn't use all its slots during a backlog
+	halts     []string      // why deliveries aren't running, whatever the forecast says
 }
 
 // Name returns the name of the lane.
@@ -54,10 +54,10 @@ func (l *lanePage) Name() string { return l.Lane.Lane.Lane }
 func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 // Measurements returns what is measured on the lane, as the command prints it.
-func (l *lanePage) Measurements() []string { return advice.Measurements(&l.Lane.Lane, l.Plan.Advice) }
+func (l *lanePage) Measurements() []string { return planner.Measurements(&l.Lane.Lane, l.Plan.Advice) }
 
 // Timeouts returns the advice for the options of the lane's receivers.
-func (l *lanePage) Timeouts() []string { return advice.Timeouts(l.Advice) }
+func (l *lanePage) Timeouts() []string { return planner.Timeouts(l.Advice) }
 
 // Warnings returns what the measurements say, and the answer for a scenario would hide. A replay already accounts for
 // the lane's limits and its load.
@@ -72,13 +72,13 @@ func (l *lanePage) Warnings() (all []string) {
 		all = append(all, fmt.Sprintf("During its backlog, this lane only kept about %.0f of its %s busy. "+
 			"It may share its workers with other lanes, or be waiting for the database or the queue. "+
 			"To match its measured throughput, forecasts from averages use a longer run time than the actual %s.",
-			load.Drain*load.Run.Seconds(), words.Count(load.Workers, "slot", "slots"), advice.Short(load.Run.Seconds())))
+			load.Drain*load.Run.Seconds(), words.Count(load.Workers, "slot", "slots"), planner.Short(load.Run.Seconds())))
 	}
 	switch {
 	case averages && l.Load.Run == 0:
 		all = append(all, "This lane hasn't finished enough runs to be measured, so the inputs below start with examples.")
 	case l.Advice == nil:
-	case l.Advice.Verdict != advice.LongEnough:
+	case l.Advice.Verdict != planner.LongEnough:
 		all = append(all, "One of this lane's relays runs with --no-window. "+l.Advice.Sentence())
 	case averages && l.Advice.Saturated:
 		all = append(all, "Right now, new deliveries take more than 90% of this lane's measured throughput.")
@@ -162,10 +162,10 @@ func (r *request) haltsOf(lane string) (all []string, err error) {
 }
 
 // judge does what the command size --live does with a measurement. It also returns the question that scenarios start from.
-func (r *request) judge(name string, running ops.Measurement, since time.Time) (*lanePage, advice.Question) {
-	question := advice.ForPeriod(advice.Measured(name, running, r.Store.Info().Registry), since, running.Now)
-	slotTime := advice.SlotTime(question) // before New, which resets LowerBound
-	report, err := advice.New(question)
+func (r *request) judge(name string, running ops.Measurement, since time.Time) (*lanePage, planner.Question) {
+	question := planner.ForPeriod(planner.Measured(name, running, r.Store.Info().Registry), since, running.Now)
+	slotTime := planner.SlotTime(question) // before New, which resets LowerBound
+	report, err := planner.New(question)
 	lane := &Lane{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
 	case err == nil:
@@ -173,7 +173,7 @@ func (r *request) judge(name string, running ops.Measurement, since time.Time) (
 	case errors.Is(err, sizing.ErrNoDrain), errors.Is(err, sizing.ErrFewSamples):
 		lane.Missing = fmt.Sprintf("a measurement needs 30 runs, and this lane has finished %s",
 			words.Count(lane.Runs, "run", "runs"))
-	case errors.Is(err, advice.ErrIdle):
+	case errors.Is(err, planner.ErrIdle):
 		lane.Missing = "the workers have always kept up, so their top speed is unknown until there is a backlog"
 	default:
 		lane.Missing = err.Error()

@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/sizing"
 )
@@ -95,11 +95,11 @@ func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
 			{Label: "Deliveries", Max: plot.Limit(float64(load.Backlog), 5), Lines: []plot.Line{open}},
 			{Label: "Messages", Max: plot.Limit(float64(most), 5), Lines: []plot.Line{queued, stale}},
 		},
-		Marks: []plot.Mark{{X: last.At, Color: plot.Black, Label: end + advice.Short(last.At)}},
+		Marks: []plot.Mark{{X: last.At, Color: plot.Black, Label: end + planner.Short(last.At)}},
 	}
 	if lease := load.Lease.Seconds(); lease < last.At {
 		chart.Marks = append(chart.Marks, plot.Mark{
-			X: lease, Color: plot.Red, Label: "Leases expire: " + advice.Short(lease),
+			X: lease, Color: plot.Red, Label: "Leases expire: " + planner.Short(lease),
 		})
 	}
 	b.Chart = inline(chart)
@@ -109,13 +109,13 @@ func (b *Burst) describe(last sizing.Sample) string {
 	finished := words.Count(last.Settled, "delivery has", "deliveries have") + " finished"
 	stale := "no message goes stale"
 	if last.StaleMessages > 0 {
-		stale = advice.Count(last.StaleMessages) + " messages go stale"
+		stale = planner.Count(last.StaleMessages) + " messages go stale"
 	}
 	switch b.End {
 	case sizing.EndSettled:
-		return fmt.Sprintf("All deliveries finish in %s, and %s.", advice.Short(last.At), stale)
+		return fmt.Sprintf("All deliveries finish in %s, and %s.", planner.Short(last.At), stale)
 	case sizing.EndCollapsed:
 		return fmt.Sprintf("The backlog never clears: once %s, workers only get stale messages.", finished)
 	}
-	return fmt.Sprintf("The simulation stops after %s, when %s, and %s.", advice.Short(last.At), finished, stale)
+	return fmt.Sprintf("The simulation stops after %s, when %s, and %s.", planner.Short(last.At), finished, stale)
 }

@@ -6,8 +6,8 @@ import (
 	"html/template"
 	"strings"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/plot"
 )
 
 // picture is the answer for a scenario, as the page shows it.
@@ -22,7 +22,7 @@ type picture struct {
 
 func newPicture(lane *lanePage) (*picture, error) {
 	report := lane.Plan.Advice
-	sheet, err := advice.SheetOf(report, lane.Name())
+	sheet, err := planner.SheetOf(report, lane.Name())
 	if err != nil {
 		return nil, refuse("%w", err)
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/books"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/coverage"
+	traffic "github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
@@ -44,7 +44,7 @@ func (t sharedTrace) lifetime() time.Duration {
 }
 
 // sharedBooks does the same for the sums of a large history, which a script that polls the API needs too.
-type sharedBooks struct{ *books.Books }
+type sharedBooks struct{ *coverage.Books }
 
 func (b sharedBooks) lifetime() time.Duration {
 	if b.Books == nil {
@@ -55,7 +55,7 @@ func (b sharedBooks) lifetime() time.Duration {
 
 // sharingBooks returns the context for a measurement.
 func (r *request) sharingBooks() context.Context {
-	return books.WithShare(r.Context(), func(key string, survey func() (*books.Books, error)) (*books.Books, error) {
+	return coverage.WithShare(r.Context(), func(key string, survey func() (*coverage.Books, error)) (*coverage.Books, error) {
 		found, err := r.sums.get(r.Context(), question{address: key}, func() (any, error) {
 			week, err := survey()
 			if err != nil {
@@ -93,7 +93,7 @@ func (r *request) readTraffic(lane *lanePage, since time.Time) error {
 }
 
 // replay answers the form from the lane's trace. The lane's own advice is always for today's slots and traffic.
-func (l *lanePage) replay(measured advice.Question, forAPI bool) error {
+func (l *lanePage) replay(measured planner.Question, forAPI bool) error {
 	form, today := l.Form, measured
 	today.Load.RateLimit, today.Wait = 0, form.seconds("wait") // the trace has the receivers' own limits
 	q, growth := today, form.value("growth")
@@ -104,30 +104,30 @@ func (l *lanePage) replay(measured advice.Question, forAPI bool) error {
 	if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
 		q.Receivers = receivers
 	}
-	replay, err := advice.NewReplay(q, l.trace, growth, measured.Workers)
+	replay, err := planner.NewReplay(q, l.trace, growth, measured.Workers)
 	if err != nil {
 		return refuse("%w", err)
 	}
-	l.Plan.Advice, l.Plan.Command = advice.WithReplay(l.Plan.Advice, replay), l.replayCommand(q, measured)
+	l.Plan.Advice, l.Plan.Command = planner.WithReplay(l.Plan.Advice, replay), l.replayCommand(q, measured)
 	form.reachSlots(max(replay.Needed, replay.Workers*replay.WorkerSlots))
 	// The page only takes the leases and timeouts from the lane's own advice, so it needs no second replay.
 	if forAPI && (growth != 1 || q.Load.Workers != today.Load.Workers || q.Workers != today.Workers || q.ProcessesGiven) {
-		replay, err = advice.NewReplay(today, l.trace, 1, measured.Workers)
+		replay, err = planner.NewReplay(today, l.trace, 1, measured.Workers)
 	}
 	if replay != nil && l.Advice != nil {
-		l.Advice = advice.WithReplay(l.Advice, replay)
+		l.Advice = planner.WithReplay(l.Advice, replay)
 	}
 	return err
 }
 
-func (l *lanePage) replayCommand(q, measured advice.Question) string {
+func (l *lanePage) replayCommand(q, measured planner.Question) string {
 	text := "bridge size --live --lane " + escape.Shell(l.Name())
 	add := func(applies bool, flag string, value any) {
 		if applies {
 			text += fmt.Sprintf(" --%s %v", flag, value)
 		}
 	}
-	add(q.Wait > 0, "wait", advice.Span(q.Wait.Seconds()))
+	add(q.Wait > 0, "wait", planner.Span(q.Wait.Seconds()))
 	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
 	add(l.Form.value("growth") != 1, "growth", l.Form.value("growth"))
 	add(q.Load.Workers != measured.Running || (q.ProcessesGiven && q.SlotsGiven), "slots", q.Load.Workers)

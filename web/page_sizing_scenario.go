@@ -9,22 +9,22 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/sizing"
 )
 
 // Plan has the advice for a load that a user chooses.
 type Plan struct {
-	Backlog int            `json:"backlog"`
-	Workers int            `json:"workers"`
-	Run     float64        `json:"run_seconds"`
-	Advice  *advice.Report `json:"advice"`
-	Command string         `json:"command"` // that gives the same advice
-	Burst   *Burst         `json:"burst"`
-	Sliders []slider       `json:"-"`
-	Leases  template.HTML  `json:"-"` // a chart; empty if relays have a window
+	Backlog int             `json:"backlog"`
+	Workers int             `json:"workers"`
+	Run     float64         `json:"run_seconds"`
+	Advice  *planner.Report `json:"advice"`
+	Command string          `json:"command"` // that gives the same advice
+	Burst   *Burst          `json:"burst"`
+	Sliders []slider        `json:"-"`
+	Leases  template.HTML   `json:"-"` // a chart; empty if relays have a window
 }
 
 // scenario is the load that the URL of a lane's page describes. A preset supplies whatever the URL leaves out.
@@ -112,7 +112,7 @@ const (
 )
 
 // startValues returns the values of a preset for a lane, by the names of the sliders.
-func startValues(question string, measured advice.Question) map[string]float64 {
+func startValues(question string, measured planner.Question) map[string]float64 {
 	load := measured.Load
 	workers, run := float64(cmp.Or(load.Workers, typicalWorkers)), cmp.Or(roundTo(load.Run.Seconds(), 2), typicalRun)
 	backlog := roundTo(min(float64(load.Backlog), workers/run*24*3600), 2) // the model refuses very long waits
@@ -144,7 +144,7 @@ func startValues(question string, measured advice.Question) map[string]float64 {
 
 // readScenario reads the URL. Without a question, its parameters describe a burst, as they did before there were
 // presets. Only a visitor who asks nothing at all sees today's load, provided that there is any.
-func (r *request) readScenario(measured advice.Question, replays bool) (*scenario, error) {
+func (r *request) readScenario(measured planner.Question, replays bool) (*scenario, error) {
 	s := &scenario{Question: questionParam.of(r), NoWindow: measured.Live.NoWindow, inputs: slices.Clone(sliders)}
 	if r.given[noWindowParam.name] != nil {
 		s.NoWindow = noWindowParam.of(r)
@@ -160,7 +160,7 @@ func (r *request) readScenario(measured advice.Question, replays bool) (*scenari
 	}
 	start := startValues(s.Question, measured)
 	if replays {
-		start["wait"], start["workers"] = advice.DefaultWait.Seconds(), float64(measured.Running)
+		start["wait"], start["workers"] = planner.DefaultWait.Seconds(), float64(measured.Running)
 	}
 	s.Unfolded = s.NoWindow != measured.Live.NoWindow
 	for i := range s.inputs {
@@ -215,10 +215,10 @@ func (s *scenario) reachSlots(slots int) {
 }
 
 // plan answers the question from averages.
-func (s *scenario) plan(measured advice.Question) (_ *Plan, err error) {
+func (s *scenario) plan(measured planner.Question) (_ *Plan, err error) {
 	given, seconds := s.value, s.seconds
 	p := &Plan{Sliders: s.inputs, Backlog: int(given("backlog")), Workers: int(given("workers")), Run: given("run")}
-	q := advice.Question{Load: sizing.NewLoad(p.Backlog), NoWindow: s.NoWindow, Running: measured.Running, Missing: measured.Missing}
+	q := planner.Question{Load: sizing.NewLoad(p.Backlog), NoWindow: s.NoWindow, Running: measured.Running, Missing: measured.Missing}
 	q.Within, q.Outage, q.P50, q.P99 = seconds("within"), seconds("outage"), seconds("p50"), seconds("p99")
 	q.Load.Workers, q.Load.Run, q.Load.CV, q.Load.Lease = p.Workers, seconds("run"), given("cv"), measured.Load.Lease
 	q.Load.Arrivals, q.Load.RateLimit = roundTo(given("arrivals")*given("growth"), 12), given("rate_limit")
@@ -226,7 +226,7 @@ func (s *scenario) plan(measured advice.Question) (_ *Plan, err error) {
 	if !s.Replays || p.Workers == 0 { // beside a replay, it only needs a goal to find some slots
 		q.Wait = seconds("wait")
 	}
-	if p.Advice, err = advice.New(q); errors.Is(err, sizing.ErrNoDrain) {
+	if p.Advice, err = planner.New(q); errors.Is(err, sizing.ErrNoDrain) {
 		return nil, refuse("enter the number of slots, or a deadline to calculate them for")
 	} else if err != nil {
 		return nil, refuse("%w", err)
@@ -303,7 +303,7 @@ func (s sliderView) Written() string {
 		return ""
 	}
 	if s.IsTime() && s.Value > 0 && s.Value == math.Round(1000*s.Value)/1000 { // Span rounds to milliseconds
-		return advice.Span(s.Value)
+		return planner.Span(s.Value)
 	}
 	return s.Text()
 }

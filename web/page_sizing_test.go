@@ -22,7 +22,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -431,7 +431,7 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 		const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
 		load := sizing.NewLoad(50_000)
 		load.Workers, load.Run, load.Arrivals, load.Lease = 87, 2*time.Second, 10, 15*time.Minute
-		want, err := advice.New(advice.Question{Load: load, Workers: advice.Workers{Receivers: 1}, Within: 30 * time.Minute})
+		want, err := planner.New(planner.Question{Load: load, Workers: planner.Workers{Receivers: 1}, Within: 30 * time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/plot"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -79,7 +79,7 @@ var functions = template.FuncMap{
 	"curve":    curve,
 	"gauge":    newGauge,
 	"remedies": remedies,
-	"length":   advice.Length,
+	"length":   planner.Length,
 
 	// For lists and for a delivery's page.
 	"word":         searchWord,

@@ -9,8 +9,8 @@ import (
 	hibiken "github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -31,11 +31,11 @@ func TestThePlannerReplaysTasks(t *testing.T) {
 		lane := b.store.Info().Registry.Receiver(b.await(40)[0].Receiver).Lane
 		measured, err := ops.Measure(t.Context(), b.store, nil, lane)
 		b.must(err)
-		trace, err := traffic.OfLane(t.Context(), b.store, lane, time.Time{})
+		trace, err := replay.OfLane(t.Context(), b.store, lane, time.Time{})
 		b.must(err)
-		q := advice.Measured(lane, measured, waybill.NewRegistry())
+		q := planner.Measured(lane, measured, waybill.NewRegistry())
 		q.Wait = 3500 * time.Millisecond
-		replay, err := advice.NewReplay(q, trace, 1, q.Workers)
+		replay, err := planner.NewReplay(q, trace, 1, q.Workers)
 		b.must(err)
 		if today := replay.Today; replay.Needed != 10 || today.Slots != 4 || today.Disagrees {
 			t.Errorf("%d slots are needed, want 10; today: %+v", replay.Needed, today)
@@ -74,12 +74,12 @@ func TestThePlannerNoticesPlainTasks(t *testing.T) {
 				}
 				time.Sleep(35 * time.Second)
 				lane := b.store.Info().Registry.Receiver(b.await(30)[0].Receiver).Lane
-				trace, err := traffic.OfLane(t.Context(), b.store, lane, time.Time{})
+				trace, err := replay.OfLane(t.Context(), b.store, lane, time.Time{})
 				b.must(err)
 				if !strings.Contains(trace.Missing, test.want) || (test.want == "" && trace.Missing != "") {
 					t.Errorf("got %q, want %q", trace.Missing, test.want)
 				}
-				_, err = traffic.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{})
+				_, err = replay.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{})
 				if err == nil || !strings.Contains(err.Error(), "pass --lane with one of "+lane) {
 					t.Errorf("for the default lane: %v", err)
 				}

@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/advice/plot"
+	"github.com/waybill-go/waybill/internal/planner/plot"
 )
 
 var queueNames = map[string]string{"asynq": "Asynq", "rabbitmq": "RabbitMQ", "river": "River"}

@@ -23,16 +23,16 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bench/scratch"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/export"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/files"
+	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
 type bench struct {
-	format    export.Format
+	format    files.Format
 	speed     int
 	few       int
 	wait      time.Duration
@@ -43,7 +43,7 @@ func main() {
 	var b bench
 	flag.IntVar(&b.speed, "speed", 5, "how many times faster than the file")
 	flag.IntVar(&b.few, "slots", 5, "the slots that are too few")
-	flag.DurationVar(&b.wait, "wait", advice.DefaultWait, "the goal for the p99 wait, in the file's time")
+	flag.DurationVar(&b.wait, "wait", planner.DefaultWait, "the goal for the p99 wait, in the file's time")
 	flag.StringVar(&b.format.TimeColumn, "time-column", "", "as for bridge size")
 	flag.StringVar(&b.format.TimeUnit, "time-unit", "", "as for bridge size")
 	flag.StringVar(&b.format.RunColumn, "run-column", "", "as for bridge size")
@@ -66,7 +66,7 @@ func (b *bench) run(ctx context.Context, path string) error {
 		return err
 	}
 	defer file.Close()
-	jobs, err := export.Read(file, path, b.format)
+	jobs, err := files.Read(file, path, b.format)
 	if err != nil {
 		return err
 	}
@@ -89,15 +89,15 @@ func (b *bench) run(ctx context.Context, path string) error {
 }
 
 // plan asks the planner about some slots, or about the advised ones if slots is 0.
-func (b *bench) plan(trace *traffic.Trace, slots int) (*advice.Replay, error) {
-	q := advice.Question{Load: sizing.NewLoad(0), Wait: b.wait}
+func (b *bench) plan(trace *replay.Trace, slots int) (*planner.Replay, error) {
+	q := planner.Question{Load: sizing.NewLoad(0), Wait: b.wait}
 	q.Load.Workers = slots
-	return advice.NewReplay(q, trace, 1, q.Workers)
+	return planner.NewReplay(q, trace, 1, q.Workers)
 }
 
 // compare plans for the faster traffic, because the time that Waybill itself takes doesn't shrink with the rest.
 func (b *bench) compare(ctx context.Context, slots int) error {
-	plan, err := b.plan(traffic.FromTimes(time.Time{}, b.due, b.runs), slots)
+	plan, err := b.plan(replay.FromTimes(time.Time{}, b.due, b.runs), slots)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (b *bench) compare(ctx context.Context, slots int) error {
 type job struct{ Index int }
 
 // deliver runs the jobs, and measures each wait from the time at which it was to be fired.
-func (b *bench) deliver(ctx context.Context, slots int) (p99 time.Duration, history *traffic.Trace, err error) {
+func (b *bench) deliver(ctx context.Context, slots int) (p99 time.Duration, history *replay.Trace, err error) {
 	var cleanup scratch.Cleanup
 	defer func() { err = errors.Join(err, cleanup.End()) }()
 	var began time.Time
@@ -171,7 +171,7 @@ func (b *bench) deliver(ctx context.Context, slots int) (p99 time.Duration, hist
 		}
 	}
 	slices.Sort(waits)
-	history, err = traffic.OfLane(ctx, st, waybill.DefaultLane, time.Time{})
+	history, err = replay.OfLane(ctx, st, waybill.DefaultLane, time.Time{})
 	return waits[(99*len(waits)-1)/100], history, err
 }
 

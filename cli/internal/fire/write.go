@@ -11,9 +11,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
-	"github.com/waybill-go/waybill/internal/advice"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/text/escape"
@@ -207,9 +207,9 @@ func (p *progress) add(size int) {
 	if p.out == nil || (p.done < ChunkEvents && p.size < ChunkBytes) || time.Since(p.drawn) < redrawEvery {
 		return
 	}
-	text := fmt.Sprintf("events %s: %s", p.verb, advice.Count(p.done))
+	text := fmt.Sprintf("events %s: %s", p.verb, planner.Count(p.done))
 	if p.total > 0 {
-		text += fmt.Sprintf(" of %s (%d %%)", advice.Count(p.total), 100*p.done/p.total)
+		text += fmt.Sprintf(" of %s (%d %%)", planner.Count(p.total), 100*p.done/p.total)
 	}
 	fmt.Fprint(p.out, "\r", text)
 	p.drawn = time.Now()

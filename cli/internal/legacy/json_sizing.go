@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/waybill-go/waybill/internal/advice"
+	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/sizing"
 )
 
@@ -71,7 +71,7 @@ func withStaleCost(cost time.Duration, values keys) keys {
 }
 
 // SizeJSON adds the old keys to the output of size.
-func SizeJSON(flags *pflag.FlagSet, r *advice.Report) any {
+func SizeJSON(flags *pflag.FlagSet, r *planner.Report) any {
 	load := r.Load
 	source := "default"
 	warnings := []string{}
@@ -84,7 +84,7 @@ func SizeJSON(flags *pflag.FlagSet, r *advice.Report) any {
 			"expected_wait_seconds": float64(live.Queued+live.Due) / load.Drain,
 		}}
 	}
-	if r.Verdict == advice.TooShort {
+	if r.Verdict == planner.TooShort {
 		warnings = append(warnings, r.Sentence())
 	}
 	if r.Table != nil {
@@ -112,7 +112,7 @@ func SizeJSON(flags *pflag.FlagSet, r *advice.Report) any {
 }
 
 // tableJSON adds the effects of each lease for three costs of a stale message.
-func tableJSON(r *advice.Report) (rows []extended) {
+func tableJSON(r *planner.Report) (rows []extended) {
 	for _, row := range r.Table {
 		var stale []extended
 		for _, share := range []float64{0.01, 0.1, 1} {

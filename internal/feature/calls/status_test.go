@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -48,7 +48,7 @@ func TestStatusCountsCalls(t *testing.T) {
 		if waiting := lane.Due + lane.Queued; waiting < 30 || waiting > 45 || lane.Runs > 60 {
 			t.Errorf("the planner sees %d waiting and %d finished runs", waiting, lane.Runs)
 		}
-		if trace, err := traffic.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{}); err != nil {
+		if trace, err := replay.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{}); err != nil {
 			t.Error(err)
 		} else if len(trace.Jobs) != 90 {
 			t.Errorf("the planner replays %d runs", len(trace.Jobs))

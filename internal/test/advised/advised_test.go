@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/advice"
-	"github.com/waybill-go/waybill/internal/advice/traffic"
+	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/ops"
@@ -112,29 +112,29 @@ func follow(t *testing.T, s *scenario, whyWasteful string) (confident bool) {
 }
 
 // ask does what `bridge size --live` does. It returns nil if too little history is left.
-func ask(t *testing.T, s *scenario) (*advice.Replay, *traffic.Trace) {
+func ask(t *testing.T, s *scenario) (*planner.Replay, *replay.Trace) {
 	l := newLane(t, s)
 	defer l.runToday()()
 	measured, err := ops.Measure(t.Context(), l.store, nil, waybill.DefaultLane)
 	if err != nil {
 		t.Fatal(err)
 	}
-	trace, err := traffic.OfLane(t.Context(), l.store, waybill.DefaultLane, time.Time{})
-	if errors.Is(err, traffic.ErrExplained) {
+	trace, err := replay.OfLane(t.Context(), l.store, waybill.DefaultLane, time.Time{})
+	if errors.Is(err, replay.ErrExplained) {
 		return nil, nil
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	q := advice.Measured(waybill.DefaultLane, measured, l.store.Info().Registry)
+	q := planner.Measured(waybill.DefaultLane, measured, l.store.Info().Registry)
 	q.Wait, q.Load.RateLimit = s.goal, 0
-	p, err := advice.NewReplay(q, trace, float64(s.growth), q.Workers)
+	p, err := planner.NewReplay(q, trace, float64(s.growth), q.Workers)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return p, trace
 }
 
-func periodsOf(trace *traffic.Trace) (periods []traffic.Period) {
+func periodsOf(trace *replay.Trace) (periods []replay.Period) {
 	for _, outage := range trace.Outages {
 		periods = append(periods, outage.Period)
 	}

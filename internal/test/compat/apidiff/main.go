@@ -122,6 +122,9 @@ func list(folder, format string, args ...string) (map[string]string, error) {
 	return values, nil
 }
 
+// moved updates the paths of internal packages in a baseline. Programs can't import those, so a move doesn't affect them.
+var moved = strings.NewReplacer(`/internal/advice"`, `/internal/planner"`, `/internal/advice/books"`, `/internal/planner/coverage"`)
+
 // changes compares a package with its file in the baseline.
 func (m *module) changes(path string, current *types.Package) []apidiff.Change {
 	file, err := parser.ParseFile(m.files, path, nil, 0)
@@ -130,6 +133,9 @@ func (m *module) changes(path string, current *types.Package) []apidiff.Change {
 	}
 	if err != nil {
 		return []apidiff.Change{{Message: err.Error()}}
+	}
+	for _, spec := range file.Imports {
+		spec.Path.Value = moved.Replace(spec.Path.Value)
 	}
 	config := types.Config{Importer: m.importer, IgnoreFuncBodies: true}
 	released, err := config.Check(current.Path(), m.files, []*ast.File{file}, nil)

@@ -1,0 +1,146 @@
+package planner
+
+import (
+	"fmt"
+	"strings"
+)
+
+// WithReplay returns a report that takes its slots and waits from a replay. Without a forecast, as for a file, it has
+// nothing else.
+func WithReplay(forecast *Report, replay *Replay) *Report {
+	p := *replay
+	if p.lacksWork() {
+		p.keepToday()
+	}
+	r := Report{question: p.question}
+	if forecast != nil {
+		r = *forecast
+	}
+	r.Replay, r.Doubt, r.forecast = &p, p.doubt(), forecast
+	r.Receivers = withRunsOf(p.trace, r.Receivers)
+	r.WaitGoal, r.Slots, r.UsualWait, r.LongWait = p.Goal, p.Needed, p.UsualWait, p.LongWait
+	return &r
+}
+
+// FromAverages returns a report with the slots and waits of the current load, and with any replay only beside them.
+// Scripts scale their workers by these values, so last week's import must not change them unless they ask for a replay.
+func FromAverages(r *Report) *Report {
+	current := *r
+	if f := r.forecast; f != nil {
+		current.WaitGoal, current.Slots, current.UsualWait, current.LongWait = f.WaitGoal, f.Slots, f.UsualWait, f.LongWait
+		if r.Replay.lacksWork() && !r.Replay.trace.HasRecent { // the averages come from the same history
+			current.Slots = raised(f.Slots, r.question.Running)
+		}
+	}
+	return &current
+}
+
+// keepToday raises every recommendation to what is running, because the work that wasn't replayed may need all of it.
+func (p *Replay) keepToday() {
+	running := p.question.Running
+	p.Needed, p.Useful, p.Typical = raised(p.Needed, running), raised(p.Useful, running), 0
+	p.Workers = raised(p.Workers, p.workersFor(running))
+}
+
+// raised leaves 0 alone, which means that there is no recommendation.
+func raised(advised, least int) int {
+	if advised == 0 {
+		return 0
+	}
+	return max(advised, least)
+}
+
+func (p *Replay) lacksWork() bool { return p.trace.Missing != "" }
+
+func (p *Replay) isDoubtful() bool { return p.Today != nil && p.Today.Disagrees }
+
+// doubt returns the most serious reason not to rely on the answer, or "". Missing work comes first, because it also
+// explains why a replay doesn't match what happened.
+func (p *Replay) doubt() string {
+	switch {
+	case p.lacksWork():
+		return p.trace.Missing
+	case p.isDoubtful():
+		since := ""
+		if !p.Today.Since.IsZero() {
+			since = " since your newest worker started"
+		}
+		return fmt.Sprintf("Don't rely on this answer: the measured %s wait%s was %s, but the replay gives %s for %s.",
+			p.percentile(), since, About(p.Today.Measured), About(p.Today.Replayed), p.todaysWorkers())
+	case p.trace.Interval > 0:
+		return fmt.Sprintf("This file can't show bursts shorter than %s, so you may need more slots than it suggests.",
+			Span(p.trace.Interval))
+	case p.Needed > 0 && p.isOutgrown():
+		return "Right now, more work is arriving than the recommended workers could finish. If that goes on, you need more."
+	case p.Needed > 0 && p.trace.Length >= 60 && float64(p.Workers*p.WorkerSlots) < p.Arrivals*p.demand.MeanRun():
+		return "This answer leaves a backlog at the end of the period, so it only holds if your traffic pauses after that."
+	}
+	return ""
+}
+
+// isOutgrown notices a lane that has only just begun to fall behind, which is too small a part of a week to change its p99.
+func (p *Replay) isOutgrown() bool {
+	live := p.question.Live
+	return live != nil && live.Queued+live.Due > p.question.Running &&
+		live.Arrivals*live.Load.Run.Seconds() > float64(p.Workers*p.WorkerSlots)
+}
+
+// causes lists what can explain why the replay doesn't match what happened.
+func (p *Replay) causes() string {
+	const remedy = ". To leave out an unusual time, choose a shorter period with --since."
+	if p.tooEarly {
+		return fmt.Sprintf("That is expected if you have just changed your workers, so check again after %d more deliveries.",
+			enoughDeliveries)
+	}
+	if p.Workers > 0 && p.makesUpForMiss(p.demand.Waits(p.withWorkers(p.Workers+1), p.question.Load.Confidence).Long) {
+		return "The difference is small, but your workers have missed the goal, so plan for one more worker than the replay suggests."
+	}
+	if p.Today.Measured < p.Today.Replayed {
+		return "The lane may have had more slots or higher limits than it has now" + remedy
+	}
+	causes := []string{"a time with fewer workers"}
+	for _, receiver := range p.trace.Receivers {
+		if rules := receiver.Rules; rules.Ordered || !rules.Limit.None() || !rules.PerKey.None() {
+			causes = append(causes, "order or limits")
+			break
+		}
+	}
+	if p.trace.SharesWorkers {
+		causes = append(causes, "other lanes that use the same slots")
+	}
+	if p.question.Receivers == 0 { // an Asynq Outbox
+		causes = append(causes, "plain Asynq tasks")
+	}
+	return "The cause can be " + strings.Join(causes, ", ") + ", a pause, or a slow database or queue" + remedy
+}
+
+// makesUpForMiss reports whether the lane has only narrowly missed its goal, and a replayed wait still meets it if the real
+// one is that much longer again. More workers don't achieve that if deliveries are waiting for their order or for a poll.
+func (p *Replay) makesUpForMiss(wait float64) bool {
+	measured, replayed := p.Today.Measured, p.Today.Replayed
+	return p.isClose(measured, replayed) && wait+measured-replayed <= p.Goal
+}
+
+// misses reports whether the given or running slots miss the goal.
+func (p *Replay) misses() bool {
+	return p.LongWait > p.Goal || (p.Today != nil && p.question.Load.Workers == 0)
+}
+
+// Inconclusive explains, as the end of a sentence, why a check can neither pass nor fail. It returns "" if it can.
+func Inconclusive(r *Report) string {
+	switch p := r.Replay; {
+	case p == nil && r.Doubt == "":
+	case p != nil && p.question.Wait == 0 && p.trace.HasRecent: // only the current load is checked
+	case p == nil || p.lacksWork():
+		if !r.TooFewSlots() && r.Verdict != TooShort { // more work would only make these worse
+			return "some of the work is missing from the history or the file"
+		}
+	case p.question.Wait == 0:
+	case p.isDoubtful() && !p.isToday() && p.makesUpForMiss(p.LongWait): // a plan that has room for the difference
+	case p.isDoubtful() && p.misses() != (p.Today.Measured > p.Goal):
+		return "the replay doesn't match the measured wait"
+	case p.question.Load.Workers == 0 && !p.misses():
+		return "there is nothing to check: pass the slots that you have as --slots"
+	}
+	return ""
+}

@@ -1,0 +1,101 @@
+package planner
+
+import (
+	"encoding/xml"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/planner/plot"
+	"github.com/waybill-go/waybill/internal/test/soak"
+	"github.com/waybill-go/waybill/sizing"
+)
+
+func TestChartsAgreeWithTheAnswer(t *testing.T) {
+	t.Parallel()
+	for seed := range soak.Size(60, 2000) {
+		q := randomQuestion(seed)
+		if err := checkCharts(t, q, mustAnswer(t, q)); err != nil {
+			t.Errorf("%s --rate %v: %v", q.Command(), q.Load.Drain, err)
+		}
+	}
+}
+
+func checkCharts(t *testing.T, q Question, r *Report) error {
+	sheet, err := SheetOf(r, "")
+	if svg := sheet.SVG(); err != nil || strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") {
+		return fmt.Errorf("%v, or a number in the SVG is not finite", err)
+	}
+	near := func(got, want float64) bool { return math.Abs(got-want) <= 1e-6*want }
+	unitOf := func(label string) float64 {
+		_, name, _ := strings.Cut(label, "(")
+		return map[string]float64{"milliseconds)": 0.001, "seconds)": 1, "minutes)": 60, "hours)": hour, "days)": day}[name]
+	}
+	if backlog := sheet.Charts[0]; r.Load.Backlog > 0 && !r.Endless() {
+		band := backlog.Panels[0].Areas[0]
+		for want, points := range map[float64][]plot.Point{r.End: band.Lower, r.LatestEnd: band.Upper} {
+			last := points[len(points)-1]
+			if points[0].Y != float64(r.Load.Backlog) || last.Y != 0 || !near(last.X*unitOf(backlog.XLabel), q.Outage.Seconds()+want) {
+				return fmt.Errorf("the backlog goes from %v to %v, want it gone after %v s", points[0], last, want)
+			}
+		}
+	}
+	waits := sheet.Charts[1].Panels[0]
+	points := waits.Lines[0].Points
+	for i := 1; i < len(points); i++ {
+		if points[i].Y > points[i-1].Y*(1+1e-6) {
+			return fmt.Errorf("the wait rises with more slots, from %v to %v", points[i-1], points[i])
+		}
+	}
+	if q.Load.Drain > 0 || len(points) == 0 {
+		return nil // with a given throughput, the command can't be asked about other slots
+	}
+	point := points[len(points)/2]
+	q.Load.Workers, q.Within = int(point.X), 0
+	if _, want := mustAnswer(t, q).waits(); !near(point.Y*unitOf(waits.Label), want) {
+		return fmt.Errorf("%v slots wait %v %s in the chart, and %v s in the answer", point.X, point.Y, waits.Label, want)
+	}
+	return nil
+}
+
+// 20 slots start 20 deliveries at once, and then 10 per second.
+func TestABurstWithoutArrivalsHasWaits(t *testing.T) {
+	t.Parallel()
+	q := Question{Load: sizing.NewLoad(1000)}
+	q.Load.Workers, q.Load.Run = 20, 2*time.Second
+	if usual, long := mustAnswer(t, q).waits(); usual != 48 || long != 97 {
+		t.Errorf("the waits are %v and %v s, want 48 and 97", usual, long)
+	}
+}
+
+func TestALaneNameStaysTextInTheSheet(t *testing.T) {
+	t.Parallel()
+	const lane = `</text><script>alert("&")</script>`
+	sheet, err := SheetOf(mustAnswer(t, randomQuestion(1)), lane)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var document struct {
+		Title   string   `xml:"title"`
+		Texts   []string `xml:"text"`
+		Scripts []string `xml:"script"`
+	}
+	if err := xml.Unmarshal([]byte(sheet.SVG()), &document); err != nil {
+		t.Fatal(err)
+	}
+	if len(document.Scripts) > 0 || !strings.Contains(document.Title, lane) || !strings.Contains(document.Texts[0], lane) {
+		t.Errorf("the sheet has %+v", document)
+	}
+}
+
+func TestABacklogWithinTheMeasuringErrorIsNotSaidToGrow(t *testing.T) {
+	t.Parallel()
+	q := Question{Load: sizing.NewLoad(500)}
+	q.Load.Drain, q.Load.Samples, q.Load.Arrivals = 5.43, 300, 5.05
+	sheet, err := SheetOf(mustAnswer(t, q), "")
+	if svg := sheet.SVG(); err != nil || !strings.Contains(svg, "may never clear") || strings.Contains(svg, "keeps growing") {
+		t.Errorf("%v: %s", err, svg)
+	}
+}

@@ -1,0 +1,125 @@
+package files
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+// mostQueues is how many names of queues are remembered for a note.
+const mostQueues = 20
+
+func (r *reader) addRow(row row) error {
+	r.rows++
+	switch {
+	case len(r.due) == MaxRows:
+		return fmt.Errorf("a file can have at most %s deliveries: use a part of it", words.Grouped(MaxRows))
+	case len(row.cells) > r.width && filled(row.cells[r.width:]) > 0:
+		return fmt.Errorf("the row has %d columns instead of %d: put quotes around values that contain the separator",
+			len(row.cells), r.width)
+	}
+	for _, c := range []*column{r.time, r.created} {
+		if c != nil {
+			r.settleDateOrder(c.text(row))
+		}
+	}
+	at, err := r.dueOf(row, cmp.Or(r.DateOrder, dayFirst))
+	switch {
+	case errors.Is(err, errNoTime):
+		r.skipped++
+		return nil
+	case err != nil:
+		return r.tolerate(row, err)
+	case len(r.due) == 0:
+		r.first = at
+	}
+	if at.Sub(r.first).Abs() > longest {
+		return fmt.Errorf("%s is more than 100 years from the first row: correct or remove one of them", shown(r.time.text(row)))
+	}
+	r.keepOtherOrder(row, at)
+	r.due = appendDoubling(r.due, at.Sub(r.first))
+	if r.queue != nil && len(r.queues) < mostQueues && !isBlank(r.queue.text(row)) {
+		r.queues[r.queue.text(row)] = true
+	}
+	if r.run != nil {
+		run, err := r.runOf(row)
+		if err != nil {
+			if run, err = -1, r.tolerate(row, err); err != nil {
+				return err
+			}
+		}
+		r.runs = appendDoubling(r.runs, run)
+	}
+	return r.addCounts(row)
+}
+
+// appendDoubling allocates twice the final size in all, where append would allocate five times as much.
+func appendDoubling(all []time.Duration, one time.Duration) []time.Duration {
+	if len(all) == cap(all) {
+		all = append(make([]time.Duration, 0, min(2*len(all)+1, MaxRows)), all...)
+	}
+	return append(all, one)
+}
+
+var errNoTime = errors.New("the row has no time")
+
+func (r *reader) dueOf(row row, order string) (time.Time, error) {
+	text := r.time.text(row)
+	if r.created == nil || isBlank(r.created.text(row)) {
+		if isNull(text) {
+			return time.Time{}, errNoTime
+		}
+		return r.time.momentIn(order, text)
+	}
+	created, err := r.created.momentIn(order, r.created.text(row))
+	if err != nil || isBlank(text) {
+		return created, err
+	}
+	scheduled, err := r.time.momentIn(order, text)
+	if scheduled.Before(created) {
+		return created, err
+	}
+	return scheduled, err
+}
+
+// runOf returns a negative time if the row doesn't have one, as for a job that hasn't finished.
+func (r *reader) runOf(row row) (time.Duration, error) {
+	text := r.run.text(row)
+	switch {
+	case isNull(text) || (r.started != nil && (isBlank(text) || isBlank(r.started.text(row)))):
+		return -1, nil
+	case r.started == nil:
+		run, err := r.run.duration(text)
+		if err != nil {
+			return 0, fmt.Errorf("%s is not a run time: %w", shown(text), err)
+		}
+		return run, nil
+	}
+	run, err := r.timeBetween(row, cmp.Or(r.DateOrder, dayFirst))
+	if _, _, yearLast := yearFirst(text); yearLast && r.DateOrder == "" {
+		// In the wrong order, a run that passes midnight lasts a month.
+		if other, otherErr := r.timeBetween(row, monthFirst); otherErr == nil && (err != nil || other < run) {
+			return other, nil
+		}
+	}
+	return run, err
+}
+
+func (r *reader) timeBetween(row row, order string) (time.Duration, error) {
+	start, startErr := r.started.momentIn(order, r.started.text(row))
+	end, endErr := r.run.momentIn(order, r.run.text(row))
+	run := end.Sub(start)
+	if r.run.date != nil && r.run.date == r.started.date && run < -12*time.Hour { // it ended on the next day
+		run += 24 * time.Hour
+	}
+	switch {
+	case startErr != nil || endErr != nil:
+		return 0, cmp.Or(startErr, endErr)
+	case run < 0 || run > longest/100:
+		return 0, fmt.Errorf("a run can't last from %s to %s: correct the row", shown(r.started.text(row)), shown(r.run.text(row)))
+	}
+	return run, nil
+}

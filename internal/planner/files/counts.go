@@ -1,0 +1,97 @@
+package files
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+// spreadCounts turns the counts into jobs, and returns the start of the first interval.
+func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
+	var spans []span
+	var names, meanings []string
+	missing, repeated, isFinished := 0, 0, false
+	for _, s := range r.sortedSeries() {
+		unit, err := s.findUnit(r.CountUnit, r.time.name == cloudWatchTime)
+		if err != nil {
+			return 0, err
+		}
+		step, err := r.stepOf(s, unit)
+		if err != nil {
+			return 0, err
+		}
+		own, gaps, err := r.spansOf(s, unit, step)
+		if err != nil {
+			return 0, err
+		}
+		for i := 1; i < len(own); i++ {
+			if own[i].Period == own[i-1].Period {
+				repeated++
+			}
+		}
+		spans, missing, all.Interval = append(spans, own...), missing+gaps, max(all.Interval, step, unit.window)
+		names, meanings = append(names, cmp.Or(s.label, s.column.name, s.column.label())), append(meanings, unit.String())
+		isFinished = isFinished || s.countsFinished()
+	}
+	missing = max(missing, len(r.due)-r.series.readings) // the first and the last rows can be blank too
+	if r.interval(-1) == 0 {
+		all.Interval = 0
+		for i := range spans {
+			spans[i].To = spans[i].From
+		}
+	}
+	if len(names) == 1 && len(r.counts) == 1 && r.counts[0].isNamedCount() {
+		names[0] = r.counts[0].name // a label such as the unit says less
+	}
+	slices.Sort(meanings)
+	meaning := strings.Join(slices.Compact(meanings), " or ")
+	all.note(len(names) == 1, "The numbers in %s are taken as %s.", someOf(names), meaning)
+	all.note(len(names) > 1, "The numbers of %d series (%s) are taken as %s, and added up, so this is for workers that serve them all.",
+		len(names), someOf(names), meaning)
+	if isFinished {
+		all.Missing = "This file seems to count finished jobs, which hides any burst that your workers couldn't keep up with. " +
+			"Export the jobs that arrived instead."
+	}
+	all.note(all.Interval > 0, "The jobs arrive at random within each interval. If they really arrive together, as they do "+
+		"from cron, you need more slots: pass --interval 0.")
+	all.note(missing > 0, "%s a value, so any burst in that time is missing.",
+		words.Count(missing, "interval doesn't have", "intervals don't have"))
+	all.note(repeated > 0, "%s the time of another one, and both were counted.", words.Count(repeated, "row has", "rows have"))
+	if first, err = spread(spans, all); err == nil && all.Runs != nil {
+		all.note(true, "The run times are random, with the averages in %s.", r.run.title())
+	}
+	return first, err
+}
+
+// stepOf returns the length of the intervals of a series.
+func (r *reader) stepOf(s *series, unit countUnit) (time.Duration, error) {
+	if given := r.interval(0); given > 0 {
+		return given, nil
+	}
+	times := make([]time.Duration, len(s.points))
+	for i, p := range s.points {
+		times[i] = r.due[p.row]
+	}
+	g := gridOf(times)
+	if !g.isRegular || g.gaps < 5 { // a quiet series has few values, so the other rows know better
+		if r.grid == nil {
+			r.grid = new(gridOf(slices.Sorted(slices.Values(r.due))))
+		}
+		g = *r.grid
+	}
+	switch {
+	case g.gaps == 0 && (r.Interval == "" || unit.per > 0):
+		return 0, errors.New("the file has only one time, so the length of its interval is not clear: pass --interval")
+	case g.isRegular || unit.isTotal || (unit.per > 0 && g.divisor < 5*time.Second):
+		return g.usual, nil
+	case g.divisor < time.Second && r.Interval == "":
+		return 0, fmt.Errorf("the times in %s aren't evenly spaced: pass --interval with the time that a row covers, "+
+			"or 0 if its jobs arrived together; if each row is one job, pass --count-unit none", r.time.title())
+	}
+	return g.divisor, nil // intervals without jobs are left out
+}

@@ -1,0 +1,58 @@
+package files
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+var withoutSeconds = regexp.MustCompile(`(?:^|[ T])\d\d?:\d\d(?:$|[^:\d])`)
+
+// spreadRounded moves each job to a random moment of the minute or second that its time was rounded to. Otherwise the
+// jobs of a minute would all arrive at once, and seem to need many times the slots.
+//
+// But jobs from cron really do arrive at once, and spreading those would advise too few slots. So the times stay as they
+// are if the file looks like a schedule, and in both cases a note says how to ask for the other reading.
+func (r *reader) spreadRounded(all *Jobs) {
+	g, jobs := gridOf(all.Due), len(all.Due)
+	times := g.gaps + 1
+	const busySecond, fewestSeconds = 5, 30
+	onTheMinute := g.gaps > 0 && g.divisor%time.Minute == 0 && 10*times < 9*jobs
+	isCut := r.time.has(func(text string) bool { return withoutSeconds.MatchString(text) })
+	isSchedule := !isCut && ((r.time.is(scheduledName) && r.time.sample != nil) || r.endsHaveSeconds())
+	switch {
+	case r.Interval != "":
+		all.Interval = r.interval(0)
+	case onTheMinute && (isSchedule || g.divisor > time.Minute):
+		all.note(true, "The jobs arrive in groups that are whole minutes apart, as they do from cron. If the export has only "+
+			"rounded their times, this answer is too high: pass --interval %s.", short(g.divisor))
+	case onTheMinute:
+		all.Interval = time.Minute
+		all.note(true, "The times are whole minutes, so each minute's jobs (%s on average) were spread over it at random. "+
+			"If they really arrive together, as they do from cron, you need more slots: pass --interval 0.", words.Grouped(jobs/times))
+	case g.divisor == time.Second && g.usual == time.Second && times >= fewestSeconds && jobs >= busySecond*times:
+		all.Interval = time.Second
+		all.note(true, "The times are whole seconds, so each second's jobs were spread over it at random. "+
+			"If they really arrive together, pass --interval 0.")
+	}
+	if all.Interval == 0 {
+		return
+	}
+	// The jobs of one time are already in random order, so they can keep their run times.
+	random := rand.New(rand.NewPCG(2, 2))
+	for i := range all.Due {
+		all.Due[i] += time.Duration(random.Int64N(int64(all.Interval)))
+	}
+	slices.Sort(all.Due)
+}
+
+// endsHaveSeconds reports whether the export kept the seconds in another column, so that it hasn't rounded the times.
+func (l *layout) endsHaveSeconds() bool {
+	return l.started != nil && slices.ContainsFunc(l.run.sample, func(text string) bool {
+		at, ok := l.run.anyMoment(text)
+		return ok && at.Second() != 0
+	})
+}

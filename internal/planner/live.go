@@ -1,0 +1,207 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/planner/coverage"
+	"github.com/waybill-go/waybill/internal/planner/replay"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/sizing"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Measured returns the question for a running lane. Its backlog is all that waits for a slot.
+func Measured(name string, m ops.Measurement, declared *waybill.Registry) Question {
+	week := coverage.Of(m)
+	if week != nil && week.IsUnusable() { // the runs that are left say nothing about the others
+		m.Attempts, m.Limits = nil, strings.TrimSpace(week.Missing+"\n"+m.Limits)
+	}
+	live := &Lane{
+		Lane: name, Observed: sizing.Observe(m.Running), Limits: m.Limits, AtLimit: m.AtLimit, NoWindow: m.NoWindow,
+	}
+	q := Question{Load: live.Load, Live: live, Running: m.Slots}
+	if week != nil && (!week.HasRecent || week.IsUnusable()) {
+		q.Missing = week.Missing
+	}
+	q.Load.Backlog, q.Load.Arrivals, q.Load.Lease = live.Queued+live.Due, live.Arrivals, m.Lease
+	if m.Slots > 0 && q.Load.Drain*q.Load.Run.Seconds() > 1.1*float64(m.Slots) { // workers have stopped since
+		q.Load.Drain, q.Load.Samples = 0, 0
+	}
+	if m.AsynqQueue == "" { // an Outbox leaves the slots to Asynq
+		q.Processes, q.Receivers = m.Workers, m.Receivers
+	}
+	if m.Limited.Receiver != "" {
+		q.limitTo(m)
+	}
+	q.receivers = receiversOf(m, declared)
+	return q
+}
+
+// receiversOf returns the advice for each receiver that has run.
+func receiversOf(m ops.Measurement, declared *waybill.Registry) (all []Receiver) {
+	week, byKey := coverage.Of(m), map[string]Receiver{}
+	for _, attempt := range m.Attempts {
+		if r := byKey[attempt.Receiver]; !attempt.TakenAt.IsZero() {
+			r.Runs, r.Longest = r.Runs+1, max(r.Longest, attempt.EndedAt.Sub(attempt.TakenAt).Seconds())
+			byKey[attempt.Receiver] = r
+		}
+	}
+	if week != nil {
+		for _, account := range week.Accounts {
+			r := byKey[account.Key]
+			r.Runs, r.Longest = max(r.Runs, int(account.Total.Runs)), max(r.Longest, account.Total.Longest)
+			r.lacksRuns, r.skipsOlder = !account.IsComplete, week.SkipsOlder
+			byKey[account.Key] = r
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		r := byKey[key]
+		if r.Runs == 0 || stored.OfOutbox(key) { // an Outbox has other options
+			continue
+		}
+		for _, count := range m.Counts {
+			if count.Receiver == key && count.Status == waybill.Running && !count.Oldest.IsZero() {
+				r.Longest = max(r.Longest, m.Now.Sub(count.Oldest).Seconds())
+			}
+		}
+		r.Receiver, r.recoversQuickly = key, m.QuickRecovery
+		if own := declared.Receiver(key); own != nil {
+			r.Declared, r.declaredTimeout = own.Lease.Seconds(), own.Timeout.Seconds()
+		}
+		r.advise()
+		all = append(all, r)
+	}
+	return all
+}
+
+// ForPeriod returns the measured question for the period since a time. If that was over a week ago, some of its runs may
+// be unknown.
+func ForPeriod(q Question, since, now time.Time) Question {
+	if since.IsZero() || now.Sub(since) <= replay.DefaultPeriod+time.Hour {
+		return q
+	}
+	q.receivers = slices.Clone(q.receivers)
+	for i := range q.receivers {
+		if r := &q.receivers[i]; r.skipsOlder {
+			r.lacksRuns = true
+			r.advise()
+		}
+	}
+	return q
+}
+
+// withRunsOf adds the runs that a trace has seen, because it looks through more of a large history than a measurement.
+func withRunsOf(trace *replay.Trace, measured []Receiver) []Receiver {
+	all := slices.Clone(measured)
+	for i := range all {
+		r := &all[i]
+		if seen, ok := trace.Runs[r.Receiver]; ok {
+			r.Runs, r.Longest = max(r.Runs, seen.Count), max(r.Longest, seen.Longest)
+			r.lacksRuns = r.lacksRuns && !seen.IsComplete
+			r.advise()
+		}
+	}
+	return all
+}
+
+// limitTo makes it the question for the receiver whose limit decides the speed of the lane.
+func (q *Question) limitTo(m ops.Measurement) {
+	ofOthers := func(attempt store.Attempt) bool { return attempt.Receiver != m.Limited.Receiver }
+	m.Attempts = slices.DeleteFunc(slices.Clone(m.Attempts), ofOthers)
+	own, limit := sizing.Observe(m.Running), m.Limited.Limit
+	q.Load.RateLimit = limit.Rate
+	if own.Load.Run == 0 {
+		return
+	}
+	if byRuns := float64(limit.Concurrency) / own.Load.Run.Seconds(); byRuns > 0 {
+		q.Load.RateLimit = min(byRuns, cmp.Or(limit.Rate, byRuns))
+	}
+	q.Load.Backlog, q.Load.Run, q.Load.CV, q.Load.Arrivals = m.Limited.Due, own.Load.Run, own.Load.CV, own.Arrivals
+	q.Load.Drain, q.Load.Samples, q.Live.LowerBound = 0, 0, false // the measured rate may be that of the limit
+}
+
+// SlotTime returns how much of the slots' time one delivery of a measured lane takes. That is the run time, unless the
+// lane couldn't use its slots during a backlog, for example because other lanes share them.
+func SlotTime(measured Question) time.Duration {
+	load := measured.Load
+	slots := float64(measured.usable(load.Workers))
+	if load.Samples == 0 || measured.Live.LowerBound || load.Drain*load.Run.Seconds() >= reliedOn*slots {
+		return load.Run
+	}
+	return time.Duration(slots / load.Drain * float64(time.Second))
+}
+
+// Receiver is the advice for the options of a receiver.
+type Receiver struct {
+	Receiver string  `json:"receiver"`
+	Runs     int     `json:"runs"`
+	Longest  float64 `json:"longest_run_seconds"`
+	Lease    float64 `json:"lease_seconds,omitempty"` // to use; the runs of a frozen or lost worker wait that long
+	Timeout  float64 `json:"timeout_seconds,omitempty"`
+	Declared float64 `json:"declared_lease_seconds,omitempty"` // if this program declares the receiver
+
+	declaredTimeout float64
+	recoversQuickly bool
+	lacksRuns       bool // so a longer one than Longest is possible
+	skipsOlder      bool // the same, but only for those from over a week ago
+}
+
+const (
+	enoughRuns   = 30
+	timeoutRuns  = 3   // a timeout is this many times the longest run
+	timeoutStep  = 30  // seconds
+	longestLease = 120 // seconds; a run whose lease is extended then survives a database switchover of a minute
+	safeLease    = 300 // seconds; the default, which costs nothing after a kill if workers recover quickly
+)
+
+// advise sets Lease and Timeout. Unless all runs were seen, it never shortens them, and so it has to know what they are.
+func (r *Receiver) advise() {
+	r.Lease, r.Timeout = 0, 0
+	if r.Runs < enoughRuns || (r.lacksRuns && r.Declared == 0) {
+		return
+	}
+	r.Timeout = r.leastTimeout()
+	if r.Lease = min(r.Timeout, longestLease); r.recoversQuickly {
+		r.Lease = safeLease
+	}
+	r.Lease = max(r.Lease, timeoutStep*(math.Floor(r.Longest/timeoutStep)+1))
+	if r.lacksRuns {
+		r.Lease, r.Timeout = max(r.Lease, r.Declared), max(r.Timeout, r.declaredTimeout)
+	}
+}
+
+func (r Receiver) leastTimeout() float64 {
+	return timeoutStep * max(1, math.Ceil(timeoutRuns*r.Longest/timeoutStep))
+}
+
+func (r Receiver) lines() []string {
+	if r.lacksRuns {
+		return []string{
+			r.Receiver + ": Don't shorten its Lease or Timeout, because Waybill has only seen some of its runs.",
+			fmt.Sprintf("Those took up to %s, which calls for a Timeout of at least %s.", Short(r.Longest), Span(r.leastTimeout())),
+		}
+	}
+	if r.Lease == 0 {
+		return []string{fmt.Sprintf("%s: Waybill needs %d runs to recommend a Lease and a Timeout, and has seen %d.",
+			r.Receiver, enoughRuns, r.Runs)}
+	}
+	cost := "If a worker is killed, its runs then start again within " + Span(r.Lease)
+	if r.Declared > 0 && r.Declared != r.Lease {
+		cost += " instead of " + Span(r.Declared)
+	}
+	if r.recoversQuickly {
+		cost = "A killed worker's runs restart within seconds anyway, and a long lease survives a database failover"
+	}
+	return []string{
+		fmt.Sprintf("%s: Use a Lease of %s and a Timeout of %s.", r.Receiver, Span(r.Lease), Span(r.Timeout)),
+		fmt.Sprintf("%s. The longest of %s runs took %s.", cost, Count(r.Runs), Short(r.Longest)),
+	}
+}

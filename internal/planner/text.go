@@ -1,0 +1,228 @@
+package planner
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/planner/plot"
+	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/sizing"
+)
+
+// Paragraphs returns the whole advice. The first line of each paragraph is an answer, and the others explain it.
+func (r *Report) Paragraphs() [][]string {
+	all := [][]string{r.answer()}
+	if r.Replay != nil && r.forecast == nil {
+		return all
+	}
+	without := []string{"With --no-window: " + r.Sentence(), r.Reason()}
+	if r.endless {
+		without = without[:1]
+	} else if judge(r.Answer) != LongEnough && r.Load.Lease > 0 && !r.measured {
+		without = append(without, r.Effects()...)
+	}
+	switch live := r.question.Live; {
+	case live != nil && live.NoWindow:
+		without[0] = "One of your relays runs with --no-window: " + r.Sentence()
+		all = append(all, without)
+	case r.question.NoWindow:
+		all = append(all, without)
+	case r.Load.Lease > 0:
+		all = append(all, []string{
+			fmt.Sprintf("A queue lease of %s is long enough, because a backlog waits in the database.", Length(r.Judged)),
+		})
+	}
+	for _, receiver := range r.Receivers {
+		all = append(all, receiver.lines())
+	}
+	return all
+}
+
+// Sentence returns the lease to use without a window.
+func (r *Report) Sentence() string {
+	recommended, judged := Length(r.Lease), Length(r.Judged)
+	if r.endless {
+		return "No queue lease is long enough, because the queue keeps growing."
+	}
+	if r.Load.Lease == 0 {
+		return fmt.Sprintf("Use a queue lease of %s.", recommended)
+	}
+	switch judge(r.Answer) {
+	case LongEnough:
+		return fmt.Sprintf("A queue lease of %s is long enough.", judged)
+	case Tight:
+		return fmt.Sprintf("A queue lease of %s is tight. Use %s to keep 20%% of it in reserve.",
+			judged, Length(math.Ceil(r.Wait/tightShare)))
+	}
+	if r.Replay == nil && r.WorkersNeeded > 0 && r.AllSlots() > r.advised() { // or else the first line has the slots to use
+		recommended += ", or " + slotsText(r.WorkersNeeded)
+	}
+	return fmt.Sprintf("A queue lease of %s is too short. Use %s.", judged, recommended)
+}
+
+// Reason returns the wait that the lease has to cover.
+func (r *Report) Reason() string {
+	if r.measured {
+		return fmt.Sprintf("Messages have waited %s in the queue.", Short(r.Wait))
+	}
+	return fmt.Sprintf("The last message is expected to wait up to %s in the queue (%s).", Short(r.Wait), r.percentile())
+}
+
+// Effects returns what happens with the judged lease.
+func (r *Report) Effects() []string {
+	effects := []string{
+		words.Count(r.MaxBacklog, "delivery starts", "deliveries start") + " before the lease expires.",
+		staleText(r.Prediction, r.AtLowDrain),
+	}
+	if r.CollapseFrom > 0 && r.CollapseFrom < 2*r.Load.Backlog { // a larger one is unlikely
+		effects = append(effects, fmt.Sprintf("A backlog of %s or more would never clear, "+
+			"because workers would only get stale messages.", Count(r.CollapseFrom)))
+	}
+	return effects
+}
+
+func staleText(full, low sizing.Prediction) string {
+	switch {
+	case !full.Converges:
+		return "The backlog never clears."
+	case full.StaleMessages == 0 && low.StaleMessages == 0:
+		return "No message goes stale."
+	case !low.Converges:
+		return fmt.Sprintf("About %s messages go stale, and the backlog never clears if workers are a little slower.",
+			Count(full.StaleMessages))
+	}
+	return fmt.Sprintf("About %s messages go stale, or %s if workers are a little slower.",
+		Count(full.StaleMessages), Count(low.StaleMessages))
+}
+
+// Input returns a sentence with the values that the answer is based on.
+func (r *Report) Input() string {
+	if r.Replay != nil {
+		return r.Replay.input()
+	}
+	load := r.Load
+	rate := "a throughput of " + rateText(load.Drain)
+	switch {
+	case load.RateLimit > 0:
+		rate = "a rate limit of " + rateText(load.RateLimit)
+	case load.Samples > 0:
+		rate += fmt.Sprintf(" (measured on %s runs)", Count(load.Samples))
+	case r.question.Load.Drain == 0 || r.question.Load.Samples > 0:
+		rate += " (slots ÷ run time)"
+	}
+	var parts []string
+	add := func(applies bool, part string) {
+		if applies {
+			parts = append(parts, part)
+		}
+	}
+	add(load.Backlog > 0, "a backlog of "+words.Count(load.Backlog, "delivery", "deliveries"))
+	add(r.question.Load.Arrivals > 0, "arrivals of "+rateText(r.question.Load.Arrivals))
+	add(load.Workers > 0, slotsText(r.AllSlots()))
+	add(load.Run > 0, "an average run time of "+Short(load.Run.Seconds()))
+	if len(parts) > 0 {
+		rate = strings.Join(parts, ", ") + " and " + rate
+	}
+	return "This is based on " + rate + "."
+}
+
+// Lines returns the measurements.
+func (l *Lane) Lines() []string { return l.lines(true) }
+
+// Measurements returns the measurements that go with a report, which may be nil. Beside a replay, the waits in the queue
+// are left out, because they are only a part of the wait that it reports.
+func Measurements(l *Lane, r *Report) []string { return l.lines(r == nil || r.Replay == nil) }
+
+func (l *Lane) lines(forAverages bool) []string {
+	waiting := fmt.Sprintf("Lane %s has %s in its queue, and %s due", l.Lane,
+		words.Count(l.Queued, "message", "messages"), words.Count(l.Due, "more delivery is", "more deliveries are"))
+	if l.Limits != "" {
+		waiting += ", not counting those that wait for order or limits"
+	}
+	lines := []string{waiting + "."}
+	if forAverages && l.Runs > 0 {
+		lines = append(lines, fmt.Sprintf("Over the last %s, the median wait in the queue was %s (p99: %s).",
+			words.Count(l.Runs, "run", "runs"), Short(l.WaitP50), Short(l.WaitP99)))
+	}
+	if forAverages && l.OldestWait > 0 {
+		lines = append(lines, fmt.Sprintf("The oldest message has waited %s in the queue.", Short(l.OldestWait)))
+	}
+	if l.Quiet > time.Minute.Seconds() {
+		lines = append(lines, fmt.Sprintf("No run has started or finished for %s, so check the workers.", Short(l.Quiet)))
+	}
+	if forAverages && l.LowerBound {
+		lines = append(lines, "The workers have always kept up, so they may be faster than the measured throughput.")
+	}
+	return lines
+}
+
+// Timeouts returns the advice for each receiver's Lease and Timeout.
+func Timeouts(r *Report) (all []string) {
+	for _, receiver := range r.Receivers {
+		all = append(all, strings.Join(receiver.lines(), " "))
+	}
+	return all
+}
+
+// Count formats a number like 28,000.
+func Count(n int) string { return words.Grouped(n) }
+
+// Span formats seconds like 15m, not 15m0s.
+func Span(seconds float64) string {
+	text := time.Duration(seconds * float64(time.Second)).Round(time.Millisecond).String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
+}
+
+// Length formats a lease like 900s (15m).
+func Length(seconds float64) string {
+	plain := strconv.FormatFloat(seconds, 'f', -1, 64) + "s"
+	if other := Span(seconds); other != plain {
+		return plain + " (" + other + ")"
+	}
+	return plain
+}
+
+// Short formats seconds and rounds them up. Below a minute it keeps tenths, and below a second
+// milliseconds.
+func Short(seconds float64) string {
+	if seconds < 1 {
+		return Span(math.Ceil(seconds*1000) / 1000)
+	}
+	if seconds < 60 {
+		return Span(math.Ceil(seconds*10) / 10)
+	}
+	return Span(math.Ceil(seconds))
+}
+
+// About formats a forecast, and rounds it as a person would: 4h15m instead of 4h16m31s.
+func About(seconds float64) string {
+	var step float64
+	switch {
+	case seconds < 1:
+		return Short(seconds)
+	case seconds < 10:
+		step = 0.1
+	case seconds < 120:
+		step = 1
+	case seconds < 600:
+		step = 10
+	case seconds < 2*hour:
+		step = 60
+	case seconds < day:
+		step = 300
+	case seconds < 3*day:
+		step = hour
+	default:
+		return plot.Number(math.Round(10*seconds/day)/10) + " days"
+	}
+	return Span(step * math.Round(seconds/step))
+}

@@ -1,0 +1,272 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/planner/plot"
+	"github.com/waybill-go/waybill/internal/planner/replay"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+// answer returns the workers to run, and what explains them. Any doubt comes first. So that the numbers can't compete,
+// there is only one recommendation.
+func (p *Replay) answer() (lines []string) {
+	q := p.question
+	add := func(applies bool, line string) {
+		if applies && line != "" {
+			lines = append(lines, line)
+		}
+	}
+	add(true, p.doubt())
+	add(true, p.advice())
+	add(true, p.outcome())
+	if p.isDoubtful() && !p.lacksWork() {
+		add(true, p.causes())
+	}
+	add(p.trace.SharesWorkers, "Your workers also serve other lanes, so add what those need.")
+	add(true, p.outages())
+	if q.Live != nil {
+		for line := range strings.SplitSeq(q.Live.Limits, "\n") {
+			// Whether more workers help is for the replay to say, which has seen more than this moment.
+			add(line != "" && line != p.trace.Missing, strings.TrimSuffix(line, "; more workers do not help")+".")
+		}
+	}
+	add(p.Needed > 0 && p.Typical > 0 && p.Needed >= 2*p.Typical, "Unusual traffic decides this answer, and a typical day "+
+		"needs at most half as many slots. If that was an import that can wait, give it its own lane.")
+	add(true, p.longRuns())
+	add(p.Today == nil && !q.ProcessesGiven, "For workers of another size, pass --slots and --processes.")
+	add(q.Receivers == 0 && p.Today == nil, receiverCountHint)
+	add(q.Wait == 0, "To plan for a different wait, pass --wait.")
+	return lines
+}
+
+// advice returns the recommendation. It is only an instruction if the replay can be trusted.
+func (p *Replay) advice() string {
+	grown := ""
+	if p.Growth != 1 {
+		grown = "at " + plot.Number(p.Growth) + " times the traffic, "
+	}
+	if p.Needed == 0 {
+		return capitalized(fmt.Sprintf("%sno number of workers keeps the %s wait within %s, because %s alone makes it %s.",
+			grown, p.percentile(), Span(p.Goal), p.limit(), About(p.LimitWait)))
+	}
+	workers := workersText(p.Workers) + " with " + p.workerSize()
+	if p.trace.SharesWorkers {
+		workers += " for this lane alone"
+	}
+	switch {
+	case p.lacksWork():
+		return capitalized(fmt.Sprintf("%srun at least %s. Waybill can't tell whether that is enough to start deliveries within %s.",
+			grown, workers, Span(p.Goal)))
+	case p.isDoubtful():
+		return capitalized(fmt.Sprintf("%sthe replay suggests %s, for a goal of %s.", grown, workers, Span(p.Goal)))
+	}
+	return capitalized(fmt.Sprintf("%srun %s. %s would then have started within %s.", grown, workers, p.deliveries(), Span(p.Goal)))
+}
+
+// deliveries names those that the goal is for.
+func (p *Replay) deliveries() string {
+	share := fmt.Sprintf("%.10g%% of ", 100*p.question.Load.Confidence)
+	isWeek := math.Abs(p.trace.Length-7*day) < hour
+	switch {
+	case p.Today == nil:
+		return share + "the jobs in this file"
+	case isWeek && p.Sampled:
+		return share + "the deliveries in last week's busiest periods"
+	case isWeek:
+		return share + "last week's deliveries"
+	case p.Sampled:
+		return share + "the deliveries in the busiest periods of the last " + About(p.trace.Length)
+	}
+	return share + "the deliveries in the last " + About(p.trace.Length)
+}
+
+// outcome says how the given or running slots do.
+func (p *Replay) outcome() string {
+	switch {
+	case p.Today != nil && p.question.Load.Workers == 0 && p.question.Running == 0:
+		return "No worker is running right now."
+	case p.Useful > 0 && p.doubt() == "":
+		return fmt.Sprintf("Running more than %s would hardly shorten that wait.", workersText(p.advised()))
+	case p.Needed == 0 || !p.showsWait() || (p.isDoubtful() && p.isToday()):
+		return ""
+	}
+	text := fmt.Sprintf("With %s, the %s wait comes to %s", p.givenWorkers(), p.percentile(), About(p.LongWait))
+	if p.LongWait < 0.001 {
+		text = fmt.Sprintf("With %s, deliveries start right away", p.givenWorkers())
+	}
+	if p.lacksWork() {
+		return text + ", even without the missing work."
+	}
+	if p.LongWait > p.Goal {
+		text += ". The worst time was " + p.moment(p.worstAt)
+	}
+	return text + "."
+}
+
+// showsWait reports whether LongWait says anything. With work missing, a short wait would invite scaling down.
+func (p *Replay) showsWait() bool {
+	return p.question.Load.Workers > 0 && (!p.lacksWork() || p.LongWait > p.Goal)
+}
+
+// isToday reports whether the waits are for the workers and the traffic that the lane really has.
+func (p *Replay) isToday() bool { return p.Slots == p.question.Running && p.Growth == 1 }
+
+// wait returns the one wait that the text, the figures and a failed check all show, and what it is for.
+func (p *Replay) wait() (seconds float64, note string) {
+	switch {
+	case p.Needed == 0:
+		return p.LimitWait, "with any number of workers"
+	case p.isDoubtful() && p.isToday() && !p.lacksWork():
+		return p.Today.Measured, "as measured"
+	}
+	return p.LongWait, "with " + p.givenWorkers()
+}
+
+// workersFor returns how many workers it takes to have that many slots.
+func (p *Replay) workersFor(slots int) int { return (slots + p.WorkerSlots - 1) / p.WorkerSlots }
+
+func (p *Replay) workerSize() string {
+	if p.Workers == 1 {
+		return slotsText(p.WorkerSlots)
+	}
+	return slotsText(p.WorkerSlots) + " each"
+}
+
+// runningWorkers counts them one by one if the trace has their sizes, because those can differ.
+func (p *Replay) runningWorkers() int {
+	return cmp.Or(len(p.trace.WorkerSlots), p.workersFor(p.question.Running))
+}
+
+func (p *Replay) todaysWorkers() string {
+	if p.question.regroups() { // WorkerSlots may not be their size
+		return "today's " + slotsText(p.question.Running)
+	}
+	return "today's " + p.inWorkers(p.question.Running)
+}
+
+func (p *Replay) givenWorkers() string {
+	if p.Slots == p.question.Running && !p.question.regroups() {
+		return p.todaysWorkers()
+	}
+	return slotsText(p.Slots)
+}
+
+// inWorkers names a number of slots, as workers if they make whole ones.
+func (p *Replay) inWorkers(slots int) string {
+	if slots%p.WorkerSlots != 0 {
+		return slotsText(slots)
+	}
+	return workersText(slots / p.WorkerSlots)
+}
+
+func workersText(workers int) string { return words.Count(workers, "worker", "workers") }
+
+// outages names the longest outage.
+func (p *Replay) outages() string {
+	all := p.trace.Outages
+	if len(all) == 0 {
+		return ""
+	}
+	longest := slices.MaxFunc(all, func(a, b replay.Outage) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
+	what := fmt.Sprintf("%s couldn't deliver for %s on %s",
+		cmp.Or(longest.Receiver, "the lane"), About(longest.To-longest.From), p.moment(longest.From))
+	if len(all) == 1 {
+		return "The answer doesn't plan for the outage in this period, when " + what + "."
+	}
+	return fmt.Sprintf("The answer doesn't plan for the %d outages in this period. In the longest one, %s.", len(all), what)
+}
+
+// longRuns warns if a file has runs that Waybill would cancel. A lane's receivers get advice of their own.
+func (p *Replay) longRuns() string {
+	const timeout = safeLease // the default Timeout is the default Lease
+	long, longest := 0, 0.0
+	for i := range p.trace.Jobs {
+		if run := p.trace.Jobs[i].Run; run > timeout {
+			long, longest = long+1, max(longest, run)
+		}
+	}
+	if long == 0 || p.Today != nil {
+		return ""
+	}
+	return fmt.Sprintf("Raise the receiver's Timeout, because %s would exceed the default of %s. The longest one takes %s.",
+		words.Count(long, "run", "runs"), Span(timeout), Span(math.Round(longest)))
+}
+
+// limit names what causes LimitWait.
+func (p *Replay) limit() string {
+	switch rules := p.limited.Rules; {
+	case p.question.Load.RateLimit > 0 && !rules.Ordered && rules.PerKey.None() && rules.Limit.Concurrency == 0:
+		return "the rate limit of " + rateText(p.question.Load.RateLimit)
+	case !rules.Ordered:
+		return "the limit of " + p.limited.Name
+	case rules.Limit.None() && rules.PerKey.None():
+		return "the order of " + p.limited.Name
+	}
+	return "the order or limit of " + p.limited.Name
+}
+
+// input says what was replayed.
+func (p *Replay) input() string {
+	text := "This replays " + words.Count(p.Deliveries, "delivery", "deliveries")
+	if p.trace.Start.IsZero() {
+		text += " over " + About(p.trace.Length)
+	} else {
+		text += " from " + p.moment(0) + " to " + p.moment(p.trace.Length)
+	}
+	text += ", with an average run time of " + About(p.demand.MeanRun()) + "."
+	var included []string
+	include := func(n int, one, many string) {
+		if n > 0 {
+			included = append(included, words.Count(n, one, many))
+		}
+	}
+	include(p.Retries, "retry", "retries")
+	include(p.Waiting, "waiting delivery", "waiting deliveries")
+	include(p.Expired, "expired delivery", "expired deliveries")
+	if included != nil {
+		text += " It includes the work of " + phrase.List(included) + "."
+	}
+	if today := p.Today; today != nil && today.Slots > 0 && p.doubt() == "" {
+		text += " Its waits match the measured ones"
+		if !today.Since.IsZero() {
+			text += " since your newest worker started"
+		}
+		text += "."
+	}
+	if p.Sampled {
+		var periods []string
+		for _, period := range p.Periods {
+			periods = append(periods, period.From.UTC().Format("Mon Jan 2 15:04")+" for "+About(period.To.Sub(period.From).Seconds()))
+		}
+		text += " There was too much to read it all, so these are the busiest periods (UTC): " + strings.Join(periods, ", ") +
+			". Counts for each minute cover the rest."
+	}
+	return strings.Join(append([]string{text}, p.trace.Notes...), " ")
+}
+
+// moment names a time of the trace.
+func (p *Replay) moment(at float64) string {
+	if p.trace.Start.IsZero() {
+		return Span(math.Round(at)) + " after the start"
+	}
+	return p.trace.At(at).UTC().Format("Monday, Jan 2 at 15:04 UTC")
+}
+
+func (p *Replay) percentile() string { return fmt.Sprintf("p%.10g", 100*p.question.Load.Confidence) }
+
+func (p *Replay) shortfall() string {
+	if p.LongWait <= p.Goal {
+		if p.question.Running > 0 {
+			return "--slots is 0"
+		}
+		return "no worker is running"
+	}
+	seconds, _ := p.wait()
+	return fmt.Sprintf("the %s wait is %s, and the goal is %s", p.percentile(), About(seconds), Span(p.Goal))
+}
