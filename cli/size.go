@@ -17,7 +17,6 @@ import (
 	"github.com/waybill-go/waybill/cli/internal/legacy"
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/files"
-	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -35,7 +34,7 @@ const (
 const staleCostUsage = "time that a worker spends on a stale message, or full for a whole run"
 
 type sizeFlags struct {
-	planner.Question
+	planner.Request
 	staleCost string
 	live      bool
 	lane      string
@@ -45,14 +44,14 @@ type sizeFlags struct {
 	file      string
 	format    files.Format
 	since     time.Time
-	growth    float64
 
-	trace   *replay.Trace   // nil if the answer is based on averages
-	running planner.Workers // as measured
+	source planner.Source
+	notes  []string // on how the file was read
 }
 
 func (a *app) sizeCommand() *cobra.Command {
-	f := sizeFlags{Question: planner.Question{Load: sizing.NewLoad(0)}}
+	var f sizeFlags
+	f.Load = sizing.NewLoad(0)
 	cmd := withJSON(&cobra.Command{
 		Use:   "size",
 		Short: "Calculate how many slots and how long a lease a load needs",
@@ -112,7 +111,7 @@ they actually run.`,
 	flags.StringVar(&f.plot, "plot", "", "write the answer and its charts to this SVG `file`")
 	flags.DurationVar(&f.Wait, "wait", 0, "acceptable p99 wait (default 5s in a replay)")
 	flags.Func("since", "replay the lane since this `time` (default 7d)", sinceTime(&f.since))
-	flags.Float64Var(&f.growth, "growth", 1, "`factor` that multiplies the traffic")
+	flags.Float64Var(&f.Growth, "growth", 1, "`factor` that multiplies the traffic")
 	flags.StringVar(&f.file, "arrivals-from", "", "CSV `file` to replay, or - for standard input")
 	addFormatFlags(flags, &f.format)
 	groupFlags(cmd, "The load", "live", "lane", "since", "arrivals-from", "arrivals", "growth", "backlog", "outage")
@@ -148,9 +147,12 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 	}
 	// These flags ask about the lease without a window too.
 	f.NoWindow = f.NoWindow || f.table || ((f.check || f.plot != "") && !f.live && f.Load.Lease > 0)
-	report, err := f.answer(cmd.Flags())
+	f.Given, f.CurrentLoad = cmd.Flags().Changed, firstGiven(cmd.Flags(), []string{"wait", "since", "growth"}) == ""
+	report, err := planner.Answer(cmd.Context(), f.source, f.Request)
 	if err != nil {
-		if f.live && f.Live.Limits != "" { // they can be the reason for too few runs
+		if errors.As(err, new(planner.HistoryError)) {
+			err = fmt.Errorf("replay lane %s: %w", f.lane, err)
+		} else if f.live && f.Live.Limits != "" { // they can be the reason for too few runs
 			a.report(cmd.ErrOrStderr(), f.Live.Limits)
 		}
 		return f.noAnswer(cmd, err)
@@ -180,10 +182,7 @@ func (a *app) size(cmd *cobra.Command, f *sizeFlags) error {
 
 func (f *sizeFlags) asJSON(flags *pflag.FlagSet, r *planner.Report) any {
 	if f.file != "" {
-		return fileJSON{r.Slots, r.WaitGoal, r.UsualWait, r.LongWait, r.Replay, r.Doubt, f.trace.Notes}
-	}
-	if firstGiven(flags, []string{"wait", "since", "growth"}) == "" {
-		r = planner.FromAverages(r)
+		return fileJSON{r.Slots, r.WaitGoal, r.UsualWait, r.LongWait, r.Replay, r.Doubt, f.notes}
 	}
 	return legacy.SizeJSON(flags, r)
 }
@@ -276,7 +275,7 @@ func (f *sizeFlags) noAnswer(cmd *cobra.Command, err error) error {
 	case f.live && (errors.Is(err, sizing.ErrNoDrain) || errors.Is(err, sizing.ErrFewSamples)):
 		err = fmt.Errorf("lane %s has too few finished runs to measure: pass --rate, or --slots and --run", f.lane)
 	}
-	if !f.check {
+	if !f.check || err == cmd.Context().Err() {
 		return err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s: %v\n", cmd.Root().Name(), err)
@@ -311,23 +310,14 @@ func (a *app) measure(cmd *cobra.Command, st store.Store, f *sizeFlags) error {
 	if err != nil {
 		return err
 	}
-	q := planner.Measured(f.lane, running, st.Info().Registry)
+	if f.Wait == 0 && f.since.IsZero() {
+		f.Fallback = func(err error) { a.log.Warn("history not replayed, so the answer is based on averages", "error", err) }
+	}
+	f.source = planner.FromLane(st, f.lane, running, f.since)
+	q := f.source.Question()
 	q.Load.StaleCost = f.Load.StaleCost
-	since := f.since
 	keepGiven(cmd, func() { f.Question = q })
-	f.since, f.running = since, q.Workers // keepGiven can't restore a flag that is a function
-	given := cmd.Flags().Changed
-	if given("arrivals") && (given("run") || given("p50")) { // nothing comes from the history
-		f.Missing = ""
-	}
-	changesRate := slices.ContainsFunc([]string{"slots", "run", "p50", "receiver-count", "processes"}, given)
-	if given("rate") || (changesRate && f.Load.Workers > 0) { // the rate is not the measured one
-		f.Load.Samples, f.Live.LowerBound = 0, false
-		if !given("rate") {
-			f.Load.Drain = 0
-		}
-	}
-	return a.readLane(cmd, st, f)
+	return nil
 }
 
 func (f *sizeFlags) print(out io.Writer, r *planner.Report) {

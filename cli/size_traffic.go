@@ -1,32 +1,20 @@
 package cli
 
 import (
-	"errors"
-	"fmt"
-	"math"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/waybill-go/waybill/internal/base/runtimes"
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/files"
-	"github.com/waybill-go/waybill/internal/planner/replay"
-	"github.com/waybill-go/waybill/store"
 )
 
-var (
-	// formatFlags describe the file of --arrivals-from.
-	formatFlags = []string{
-		"time-column", "time-unit", "date-order", "run-column", "run-unit", "decimal",
-		"count-column", "count-unit", "interval",
-	}
-	// With loadFlags or runFlags, a question is about another load than the recorded one.
-	loadFlags = []string{"backlog", "arrivals", "outage", "within", "rate"}
-	runFlags  = []string{"run", "cv", "p50", "p99"}
-)
+// formatFlags describe the file of --arrivals-from.
+var formatFlags = []string{
+	"time-column", "time-unit", "date-order", "run-column", "run-unit", "decimal",
+	"count-column", "count-unit", "interval",
+}
 
 func addFormatFlags(flags *pflag.FlagSet, f *files.Format) {
 	flags.StringVar(&f.TimeColumn, "time-column", "", "`column` with the arrival times")
@@ -70,12 +58,12 @@ func (a *app) readExport(cmd *cobra.Command, path string, format files.Format) (
 // checkTraffic checks the flags that choose the traffic and the goal for its wait.
 func (f *sizeFlags) checkTraffic(flags *pflag.FlagSet) error {
 	given := flags.Changed
-	notForFiles := firstGiven(flags, loadFlags, []string{"live", "lane", "since", "lease", "no-window", "table"})
-	switch typed := firstGiven(flags, loadFlags, runFlags); {
+	notForFiles := firstGiven(flags, planner.LoadInputs, []string{"live", "lane", "since", "lease", "no-window", "table"})
+	switch typed := firstGiven(flags, planner.LoadInputs, planner.RunInputs); {
 	case given("wait") && f.Wait <= 0:
 		return usagef("--wait %s: use a time above 0, such as 5s", f.Wait)
-	case !(f.growth >= 0.01 && f.growth <= 1000):
-		return usagef("--growth %g: use a factor from 0.01 to 1000, such as 2 for twice the traffic", f.growth)
+	case !(f.Growth >= 0.01 && f.Growth <= 1000):
+		return usagef("--growth %g: use a factor from 0.01 to 1000, such as 2 for twice the traffic", f.Growth)
 	case f.file == "store":
 		return usagef("--arrivals-from store: use --live to replay a lane")
 	case f.file != "" && notForFiles != "":
@@ -96,83 +84,11 @@ func (a *app) readFile(cmd *cobra.Command, f *sizeFlags) error {
 	if err != nil {
 		return err
 	}
-	if jobs.Runs == nil {
-		_, run, cv, err := f.Apply(0, f.Load.Run, f.Load.CV)
-		switch {
-		case err != nil:
-			return usagef("%v", err)
-		case run <= 0:
-			return usagef("%s doesn't seem to have run times: pass their average as --run, or name their column "+
-				"with --run-column and --run-unit, or the times of their start and end with --run-column START,END", f.file)
-		case !(cv >= 0) || math.IsInf(cv*cv, 1):
-			return usagef("--cv %g: use a number that is 0 or more, such as 0.5", cv)
-		}
-		runs := runtimes.New(0, run.Seconds(), cv)
-		for range jobs.Due {
-			jobs.Runs = append(jobs.Runs, runs.Next(1))
-		}
-		if cv > 0 {
-			jobs.Notes = append(jobs.Notes, fmt.Sprintf("The run times are random, with --cv %.2g.", cv))
-		}
+	if f.source, err = planner.FromFile(f.file, jobs, f.Question); err != nil {
+		return usagef("%v", err)
 	}
-	f.P50, f.P99 = 0, 0
-	f.trace = traceOf(jobs)
+	f.notes = jobs.Notes
 	return nil
-}
-
-func traceOf(jobs *files.Jobs) *replay.Trace {
-	t := replay.FromTimes(jobs.Start, jobs.Due, jobs.Runs)
-	t.Notes, t.Missing, t.Interval = jobs.Notes, jobs.Missing, jobs.Interval.Seconds()
-	if jobs.Minutes != nil {
-		var periods []replay.Period
-		for _, period := range jobs.Periods {
-			periods = append(periods, replay.Period{From: period.From.Seconds(), To: period.To.Seconds()})
-		}
-		t.SetSample(periods, jobs.Minutes)
-	}
-	return t
-}
-
-// readLane reads the traffic of --live. Unless the flags ask for a replay, the averages can answer without it.
-func (a *app) readLane(cmd *cobra.Command, st store.Store, f *sizeFlags) (err error) {
-	if firstGiven(cmd.Flags(), loadFlags, runFlags) != "" {
-		return nil
-	}
-	f.Question = planner.ForPeriod(f.Question, f.since, time.Now())
-	f.trace, err = replay.OfLane(cmd.Context(), st, f.lane, f.since)
-	switch {
-	case err == nil:
-	case f.Wait > 0 || !f.since.IsZero() || errors.Is(err, replay.ErrExplained):
-		return f.noAnswer(cmd, fmt.Errorf("replay lane %s: %w", f.lane, err))
-	case !errors.Is(err, replay.ErrTooFew):
-		a.log.Warn("history not replayed, so the answer is based on averages", "error", err)
-	}
-	return cmd.Context().Err()
-}
-
-// answer replays the traffic if there is any, and otherwise calculates with averages.
-func (f *sizeFlags) answer(flags *pflag.FlagSet) (forecast *planner.Report, err error) {
-	q := f.Question
-	q.Load.Arrivals *= f.growth
-	if f.trace == nil {
-		return planner.New(q)
-	}
-	if f.live { // for the leases, the timeouts and the JSON of the current load
-		current := q
-		current.Wait = 0
-		if forecast, err = planner.New(current); err != nil {
-			return nil, err
-		}
-	}
-	q.ProcessesGiven, q.SlotsGiven = flags.Changed("processes"), flags.Changed("slots")
-	if !flags.Changed("rate-limit") {
-		q.Load.RateLimit = 0 // the trace has the receivers' own limits
-	}
-	replay, err := planner.NewReplay(q, f.trace, f.growth, f.running)
-	if err != nil {
-		return nil, err
-	}
-	return planner.WithReplay(forecast, replay), nil
 }
 
 // fileJSON has those keys of a report that a file can answer.

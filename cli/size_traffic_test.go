@@ -47,10 +47,14 @@ func TestSizeFromCounts(t *testing.T) {
 		}
 		jobs.Runs = slices.Repeat([]time.Duration{time.Second}, len(jobs.Due))
 		jobs.Minutes, jobs.Periods = slices.Repeat([]float64{19 * 60}, 1000), []files.Period{{To: 4 * time.Minute}}
-		trace := traceOf(jobs)
-		replay, err := planner.NewReplay(planner.Question{Load: sizing.NewLoad(0)}, trace, 1, planner.Workers{})
-		if err != nil || replay.Needed != 20 || !replay.Sampled || trace.Interval != 60 {
-			t.Errorf("a sample with an interval of %g s: %+v, %v", trace.Interval, replay, err)
+		q := planner.Question{Load: sizing.NewLoad(0)}
+		source, err := planner.FromFile("counts.csv", jobs, q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := planner.Answer(t.Context(), source, planner.Request{Question: q})
+		if err != nil || r.Slots != 20 || !r.Replay.Sampled || !strings.Contains(r.Doubt, "shorter than 1m") {
+			t.Errorf("a sample: %+v, %v", r, err)
 		}
 	})
 }

@@ -42,9 +42,8 @@ type lanePage struct {
 	Form       *scenario `json:"-"`
 	Picture    *picture  `json:"-"`
 
-	trace     *traffic.Trace // nil if nothing is replayed
-	underused bool          // the lane couldn't use all its slots during a backlog
-	halts     []string      // why deliveries aren't running, whatever the forecast says
+	source planner.Source
+	halts  []string // why deliveries aren't running, whatever the forecast says
 }
 
 // Name returns the name of the lane.
@@ -63,12 +62,12 @@ func (l *lanePage) Timeouts() []string { return planner.Timeouts(l.Advice) }
 // the lane's limits and its load.
 func (l *lanePage) Warnings() (all []string) {
 	all = slices.Clone(l.halts)
-	averages := l.trace == nil
+	averages := !l.Form.Replays
 	if averages && l.Limits != "" {
 		isInAnswer := func(line string) bool { return line == l.Plan.Advice.Doubt }
 		all = append(all, slices.DeleteFunc(strings.Split(l.Limits, "\n"), isInAnswer)...)
 	}
-	if load := l.Load; averages && l.underused {
+	if load, measured := l.Load, l.source.Question(); averages && planner.SlotTime(measured) > measured.Load.Run {
 		all = append(all, fmt.Sprintf("During its backlog, this lane only kept about %.0f of its %s busy. "+
 			"It may share its workers with other lanes, or be waiting for the database or the queue. "+
 			"To match its measured throughput, forecasts from averages use a longer run time than the actual %s.",
@@ -93,8 +92,7 @@ func lanes(r *request) (any, error) {
 	}
 	var all []*lanePage
 	for _, name := range slices.Sorted(maps.Keys(running)) {
-		lane, _ := r.judge(name, running[name], time.Time{})
-		all = append(all, lane)
+		all = append(all, r.judge(name, running[name], time.Time{}))
 	}
 	return all, nil
 }
@@ -108,23 +106,10 @@ func lane(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	lane, measured := r.judge(r.PathValue("lane"), running, since)
-	if err := r.readTraffic(lane, since); err != nil {
+	lane := r.judge(r.PathValue("lane"), running, since)
+	r.shareTraffic(lane)
+	if err := r.plan(lane, r.asksForReplay()); err != nil {
 		return nil, err
-	}
-	if lane.Form, err = r.readScenario(measured, lane.trace != nil); err != nil {
-		return nil, err
-	}
-	if r.FormValue("arrivals") != "" && r.FormValue("run") != "" { // nothing comes from the history
-		measured.Missing = ""
-	}
-	if lane.Plan, err = lane.Form.plan(measured); err != nil {
-		return nil, err
-	}
-	if lane.trace != nil {
-		if err := lane.replay(measured, r.api); err != nil {
-			return nil, err
-		}
 	}
 	if r.api || lane.Form.NoWindow { // otherwise the page doesn't show it
 		if lane.Plan.Burst, err = simulate(lane.Plan.Advice.Load); err != nil {
@@ -161,11 +146,11 @@ func (r *request) haltsOf(lane string) (all []string, err error) {
 	return all, nil
 }
 
-// judge does what the command size --live does with a measurement. It also returns the question that scenarios start from.
-func (r *request) judge(name string, running ops.Measurement, since time.Time) (*lanePage, planner.Question) {
-	question := planner.ForPeriod(planner.Measured(name, running, r.Store.Info().Registry), since, running.Now)
-	slotTime := planner.SlotTime(question) // before New, which resets LowerBound
-	report, err := planner.New(question)
+// judge returns a lane with the advice for its current load.
+func (r *request) judge(name string, running ops.Measurement, since time.Time) *lanePage {
+	source := planner.FromLane(r.Store, name, running, since)
+	question := source.Question()
+	report, err := planner.Answer(r.Context(), source, planner.Request{Question: question, AveragesOnly: true})
 	lane := &Lane{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
 	case err == nil:
@@ -178,12 +163,43 @@ func (r *request) judge(name string, running ops.Measurement, since time.Time) (
 	default:
 		lane.Missing = err.Error()
 	}
-	page := &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue, underused: slotTime > question.Load.Run}
-	question.Load.Run = slotTime
-	return page, question
+	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue, source: source}
 }
 
-// Share returns a time as a share of the picture that compares the waits with the lease.
+// plan reads the form and answers it. Unless the URL names a period, a lane with too few runs gets the form for averages.
+func (r *request) plan(l *lanePage, replays bool) (err error) {
+	if r.FormValue("since") != "" && !replays {
+		return refuse("since replays what happened, but the other parameters describe another load: remove one")
+	}
+	if l.Form, err = r.readScenario(l.source.Question(), replays); err != nil {
+		return err
+	}
+	form, req := l.Form, l.Form.request(l.source.Question())
+	report, err := planner.Answer(r.Context(), l.source, req)
+	switch tooFew := errors.Is(err, traffic.ErrTooFew); {
+	case tooFew && form.Since == "":
+		return r.plan(l, false)
+	case !tooFew && errors.As(err, new(planner.HistoryError)):
+		return err
+	case errors.Is(err, sizing.ErrNoDrain):
+		return refuse("enter the number of slots, or a deadline to calculate them for")
+	case err != nil:
+		return refuse("%w", err)
+	}
+	l.Plan = &Plan{
+		Sliders: form.inputs, Backlog: req.Scenario.Load.Backlog, Workers: req.Load.Workers, Run: form.value("run"),
+		Advice: report, Command: req.Scenario.Command(),
+	}
+	form.reachSlots(report.Slots)
+	if !replays {
+		return nil
+	}
+	form.reachSlots(report.Replay.Workers * report.Replay.WorkerSlots)
+	l.Plan.Command = l.replayCommand(req)
+	return r.replayToday(l, req)
+}
+
+// Share returns a duration as a percentage of the width of the chart that compares the waits with the lease.
 func (l *Lane) Share(seconds float64) string {
 	return fmt.Sprintf("%.1f", 100*seconds/max(l.QueueLease, l.WaitP99, l.OldestWait))
 }

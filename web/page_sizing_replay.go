@@ -2,9 +2,9 @@ package web
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/planner"
@@ -68,59 +68,38 @@ func (r *request) sharingBooks() context.Context {
 	})
 }
 
-// readTraffic sets the lane's trace if it is needed. Unless the URL names a period, too few runs are no error.
-func (r *request) readTraffic(lane *lanePage, since time.Time) error {
-	period := r.FormValue("since")
-	if period != "" && !r.asksForReplay() {
-		return refuse("since replays what happened, but the other parameters describe another load: remove one")
-	}
-	if !r.asksForReplay() {
-		return nil
-	}
-	found, err := r.traces.get(r.Context(), question{address: lane.Name() + "?" + period}, func() (any, error) {
-		trace, err := traffic.OfLane(r.Context(), r.Store, lane.Name(), since)
-		return sharedTrace{trace}, err
+// shareTraffic makes a request read the lane's history at most once, and share it with other requests.
+func (r *request) shareTraffic(l *lanePage) {
+	read := l.source.Traffic
+	once := sync.OnceValues(func() (*traffic.Trace, error) {
+		found, err := r.traces.get(r.Context(), question{address: l.Name() + "?" + r.FormValue("since")}, func() (any, error) {
+			trace, err := read(r.Context())
+			return sharedTrace{trace}, err
+		})
+		trace, _ := found.(sharedTrace)
+		return trace.Trace, err
 	})
-	switch tooFew := errors.Is(err, traffic.ErrTooFew); {
-	case err == nil:
-		lane.trace = found.(sharedTrace).Trace
-	case period != "" && tooFew:
-		return refuse("%w", err)
-	case !tooFew:
-		return err
-	}
-	return nil
+	l.source.Traffic = func(context.Context) (*traffic.Trace, error) { return once() }
 }
 
-// replay answers the form from the lane's trace. The lane's own advice is always for today's slots and traffic.
-func (l *lanePage) replay(measured planner.Question, forAPI bool) error {
-	form, today := l.Form, measured
-	today.Load.RateLimit, today.Wait = 0, form.seconds("wait") // the trace has the receivers' own limits
-	q, growth := today, form.value("growth")
-	q.Load.Workers, q.SlotsGiven = l.Plan.Workers, form.input("workers").given
-	if q.ProcessesGiven = form.input("processes").given; q.ProcessesGiven {
-		q.Processes = int(form.value("processes"))
+// replayToday adds a replay to the lane's own advice, which is always for today's slots and traffic.
+func (r *request) replayToday(l *lanePage, planned planner.Request) (err error) {
+	if l.Advice == nil {
+		return nil
 	}
-	if receivers := int(form.value("receiver_count")); receivers > 1 || q.Receivers > 0 { // an Outbox has none
-		q.Receivers = receivers
+	today := planner.Request{Question: l.source.Question()}
+	today.Wait = planned.Wait
+	isSame := planned.Growth == 1 && planned.Load.Workers == today.Load.Workers && planned.Workers == today.Workers
+	if !r.api || (isSame && !planned.Given("processes")) { // the page only takes the leases and timeouts from this advice
+		today.Reuse = l.Plan.Advice.Replay
 	}
-	replay, err := planner.NewReplay(q, l.trace, growth, measured.Workers)
-	if err != nil {
-		return refuse("%w", err)
-	}
-	l.Plan.Advice, l.Plan.Command = planner.WithReplay(l.Plan.Advice, replay), l.replayCommand(q, measured)
-	form.reachSlots(max(replay.Needed, replay.Workers*replay.WorkerSlots))
-	// The page only takes the leases and timeouts from the lane's own advice, so it needs no second replay.
-	if forAPI && (growth != 1 || q.Load.Workers != today.Load.Workers || q.Workers != today.Workers || q.ProcessesGiven) {
-		replay, err = planner.NewReplay(today, l.trace, 1, measured.Workers)
-	}
-	if replay != nil && l.Advice != nil {
-		l.Advice = planner.WithReplay(l.Advice, replay)
+	if l.Advice, err = planner.Answer(r.Context(), l.source, today); err == nil {
+		l.Advice.Live = nil // the lane has the same values
 	}
 	return err
 }
 
-func (l *lanePage) replayCommand(q, measured planner.Question) string {
+func (l *lanePage) replayCommand(q planner.Request) string {
 	text := "bridge size --live --lane " + escape.Shell(l.Name())
 	add := func(applies bool, flag string, value any) {
 		if applies {
@@ -129,9 +108,9 @@ func (l *lanePage) replayCommand(q, measured planner.Question) string {
 	}
 	add(q.Wait > 0, "wait", planner.Span(q.Wait.Seconds()))
 	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
-	add(l.Form.value("growth") != 1, "growth", l.Form.value("growth"))
-	add(q.Load.Workers != measured.Running || (q.ProcessesGiven && q.SlotsGiven), "slots", q.Load.Workers)
-	add(q.Receivers > 1 || q.Receivers != measured.Receivers, "receiver-count", q.Receivers)
-	add(q.ProcessesGiven, "processes", q.Processes)
+	add(q.Growth != 1, "growth", q.Growth)
+	add(q.Load.Workers != q.Running || (q.Given("processes") && q.Given("slots")), "slots", q.Load.Workers)
+	add(q.Receivers > 1 || q.Receivers != l.source.Question().Receivers, "receiver-count", q.Receivers)
+	add(q.Given("processes"), "processes", q.Processes)
 	return text
 }

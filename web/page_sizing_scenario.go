@@ -145,6 +145,7 @@ func startValues(question string, measured planner.Question) map[string]float64 
 // readScenario reads the URL. Without a question, its parameters describe a burst, as they did before there were
 // presets. Only a visitor who asks nothing at all sees today's load, provided that there is any.
 func (r *request) readScenario(measured planner.Question, replays bool) (*scenario, error) {
+	measured.Load.Run = planner.SlotTime(measured)
 	s := &scenario{Question: questionParam.of(r), NoWindow: measured.Live.NoWindow, inputs: slices.Clone(sliders)}
 	if r.given[noWindowParam.name] != nil {
 		s.NoWindow = noWindowParam.of(r)
@@ -214,26 +215,39 @@ func (s *scenario) reachSlots(slots int) {
 	s.inputs[0].reach(min(sliders[0].Max, 1.5*float64(slots)), sliders[0].Step)
 }
 
-// plan answers the question from averages.
-func (s *scenario) plan(measured planner.Question) (_ *Plan, err error) {
+// request returns what the form asks about a lane.
+func (s *scenario) request(measured planner.Question) planner.Request {
+	q := s.averages(measured)
+	given := map[string]bool{"slots": s.input("workers").given, "processes": s.input("processes").given}
+	req := planner.Request{
+		Question: measured, Scenario: q, AveragesOnly: !s.Replays, Growth: s.value("growth"),
+		Given: func(input string) bool { return given[input] },
+	}
+	req.Wait, req.Load.Workers = s.seconds("wait"), q.Load.Workers
+	if given["processes"] {
+		req.Processes = q.Processes
+	}
+	if q.Receivers > 1 || measured.Receivers > 0 { // an Outbox has none
+		req.Receivers = q.Receivers
+	}
+	return req
+}
+
+// averages returns the load that the sliders describe.
+func (s *scenario) averages(measured planner.Question) *planner.Question {
 	given, seconds := s.value, s.seconds
-	p := &Plan{Sliders: s.inputs, Backlog: int(given("backlog")), Workers: int(given("workers")), Run: given("run")}
-	q := planner.Question{Load: sizing.NewLoad(p.Backlog), NoWindow: s.NoWindow, Running: measured.Running, Missing: measured.Missing}
+	q := &planner.Question{Load: sizing.NewLoad(int(given("backlog"))), NoWindow: s.NoWindow, Running: measured.Running}
 	q.Within, q.Outage, q.P50, q.P99 = seconds("within"), seconds("outage"), seconds("p50"), seconds("p99")
-	q.Load.Workers, q.Load.Run, q.Load.CV, q.Load.Lease = p.Workers, seconds("run"), given("cv"), measured.Load.Lease
+	q.Load.Workers, q.Load.Run, q.Load.CV, q.Load.Lease = int(given("workers")), seconds("run"), given("cv"), measured.Load.Lease
 	q.Load.Arrivals, q.Load.RateLimit = roundTo(given("arrivals")*given("growth"), 12), given("rate_limit")
 	q.Receivers, q.Processes = int(given("receiver_count")), int(given("processes"))
-	if !s.Replays || p.Workers == 0 { // beside a replay, it only needs a goal to find some slots
+	if !s.Replays || q.Load.Workers == 0 { // beside a replay, it only needs a goal to find some slots
 		q.Wait = seconds("wait")
 	}
-	if p.Advice, err = planner.New(q); errors.Is(err, sizing.ErrNoDrain) {
-		return nil, refuse("enter the number of slots, or a deadline to calculate them for")
-	} else if err != nil {
-		return nil, refuse("%w", err)
+	if !s.input("arrivals").given || !s.input("run").given { // otherwise nothing comes from the history
+		q.Missing = measured.Missing
 	}
-	p.Command = q.Command()
-	s.reachSlots(p.Advice.Slots)
-	return p, nil
+	return q
 }
 
 // Text returns the value as browsers write it.

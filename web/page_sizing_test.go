@@ -431,7 +431,8 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 		const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
 		load := sizing.NewLoad(50_000)
 		load.Workers, load.Run, load.Arrivals, load.Lease = 87, 2*time.Second, 10, 15*time.Minute
-		want, err := planner.New(planner.Question{Load: load, Workers: planner.Workers{Receivers: 1}, Within: 30 * time.Minute})
+		q := planner.Question{Load: load, Workers: planner.Workers{Receivers: 1}, Within: 30 * time.Minute}
+		want, err := planner.Answer(t.Context(), planner.Source{}, planner.Request{Question: q})
 		if err != nil {
 			t.Fatal(err)
 		}

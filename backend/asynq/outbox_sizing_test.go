@@ -31,14 +31,13 @@ func TestThePlannerReplaysTasks(t *testing.T) {
 		lane := b.store.Info().Registry.Receiver(b.await(40)[0].Receiver).Lane
 		measured, err := ops.Measure(t.Context(), b.store, nil, lane)
 		b.must(err)
-		trace, err := replay.OfLane(t.Context(), b.store, lane, time.Time{})
-		b.must(err)
-		q := planner.Measured(lane, measured, waybill.NewRegistry())
+		source := planner.FromLane(b.store, lane, measured, time.Time{})
+		q := source.Question()
 		q.Wait = 3500 * time.Millisecond
-		replay, err := planner.NewReplay(q, trace, 1, q.Workers)
+		report, err := planner.Answer(t.Context(), source, planner.Request{Question: q})
 		b.must(err)
-		if today := replay.Today; replay.Needed != 10 || today.Slots != 4 || today.Disagrees {
-			t.Errorf("%d slots are needed, want 10; today: %+v", replay.Needed, today)
+		if today := report.Replay.Today; report.Slots != 10 || today.Slots != 4 || today.Disagrees {
+			t.Errorf("%d slots are needed, want 10; today: %+v", report.Slots, today)
 		}
 	})
 }

@@ -89,15 +89,20 @@ func (b *bench) run(ctx context.Context, path string) error {
 }
 
 // plan asks the planner about some slots, or about the advised ones if slots is 0.
-func (b *bench) plan(trace *replay.Trace, slots int) (*planner.Replay, error) {
+func (b *bench) plan(ctx context.Context, trace *replay.Trace, slots int) (*planner.Replay, error) {
 	q := planner.Question{Load: sizing.NewLoad(0), Wait: b.wait}
 	q.Load.Workers = slots
-	return planner.NewReplay(q, trace, 1, q.Workers)
+	source := planner.Source{Traffic: func(context.Context) (*replay.Trace, error) { return trace, nil }}
+	report, err := planner.Answer(ctx, source, planner.Request{Question: q})
+	if err != nil {
+		return nil, err
+	}
+	return report.Replay, nil
 }
 
 // compare plans for the faster traffic, because the time that Waybill itself takes doesn't shrink with the rest.
 func (b *bench) compare(ctx context.Context, slots int) error {
-	plan, err := b.plan(replay.FromTimes(time.Time{}, b.due, b.runs), slots)
+	plan, err := b.plan(ctx, replay.FromTimes(time.Time{}, b.due, b.runs), slots)
 	if err != nil {
 		return err
 	}
@@ -108,7 +113,7 @@ func (b *bench) compare(ctx context.Context, slots int) error {
 	if err != nil {
 		return err
 	}
-	live, err := b.plan(history, plan.Slots)
+	live, err := b.plan(ctx, history, plan.Slots)
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func checkAgreement(t *testing.T, loads, steadyRows int) {
 				q := Question{Load: sizing.NewLoad(0)}
 				q.Load.Run, q.Load.CV = seconds(between(0.2, 10)), []float64{0, 0.3, 1, 1}[random.IntN(4)]
 				complete(&q, between)
-				r, err := New(q)
+				r, err := fromAverages(q)
 				if err != nil {
 					t.Fatalf("%+v: %v", q, err)
 				}
@@ -92,7 +92,7 @@ func checkAgreement(t *testing.T, loads, steadyRows int) {
 				}
 				if r.RateNeeded > 0 { // follow the advice
 					q.Load.RateLimit, q.Load.Workers = r.RateNeeded, r.Slots
-					if r, err = New(q); err != nil || r.TooFewSlots() {
+					if r, err = fromAverages(q); err != nil || r.TooFewSlots() {
 						t.Fatalf("%s: the advice is not enough: %v", q.Command(), err)
 					}
 					got = simulated(t, q, r, seed, steadyRows)

@@ -99,7 +99,7 @@ func (p *Replay) advised() int { return cmp.Or(p.Workers, p.workersFor(p.Useful)
 
 func (p *Replay) withWorkers(workers int) replay.Slots {
 	q := p.question
-	q.ProcessesGiven = false
+	q.processesGiven = false
 	return q.replayed(workers * p.WorkerSlots)
 }
 

@@ -5,36 +5,6 @@ import (
 	"strings"
 )
 
-// WithReplay returns a report that takes its slots and waits from a replay. Without a forecast, as for a file, it has
-// nothing else.
-func WithReplay(forecast *Report, replay *Replay) *Report {
-	p := *replay
-	if p.lacksWork() {
-		p.keepToday()
-	}
-	r := Report{question: p.question}
-	if forecast != nil {
-		r = *forecast
-	}
-	r.Replay, r.Doubt, r.forecast = &p, p.doubt(), forecast
-	r.Receivers = withRunsOf(p.trace, r.Receivers)
-	r.WaitGoal, r.Slots, r.UsualWait, r.LongWait = p.Goal, p.Needed, p.UsualWait, p.LongWait
-	return &r
-}
-
-// FromAverages returns a report with the slots and waits of the current load, and with any replay only beside them.
-// Scripts scale their workers by these values, so last week's import must not change them unless they ask for a replay.
-func FromAverages(r *Report) *Report {
-	current := *r
-	if f := r.forecast; f != nil {
-		current.WaitGoal, current.Slots, current.UsualWait, current.LongWait = f.WaitGoal, f.Slots, f.UsualWait, f.LongWait
-		if r.Replay.lacksWork() && !r.Replay.trace.HasRecent { // the averages come from the same history
-			current.Slots = raised(f.Slots, r.question.Running)
-		}
-	}
-	return &current
-}
-
 // keepToday raises every recommendation to what is running, because the work that wasn't replayed may need all of it.
 func (p *Replay) keepToday() {
 	running := p.question.Running

@@ -38,11 +38,11 @@ func replayOf(t *testing.T, trace *replay.Trace, q Question) *Report {
 		current.Wait = 0
 		forecast = mustAnswer(t, current)
 	}
-	p, err := NewReplay(q, trace, 1, q.Workers)
+	p, err := newReplay(q, trace, 1, q.Workers)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return WithReplay(forecast, p)
+	return Request{}.combine(forecast, p)
 }
 
 func TestAReplayGivesOneAnswer(t *testing.T) {
@@ -177,8 +177,8 @@ func TestTodaysSlotsInFewerWorkersAreNotTodaysWorkers(t *testing.T) {
 	t.Parallel()
 	tr, q := weekOfBursts(4)
 	running := q.Workers
-	q.Processes, q.ProcessesGiven, q.SlotsGiven = 1, true, true
-	p, err := NewReplay(q, tr, 1, running)
+	q.Processes, q.processesGiven, q.slotsGiven = 1, true, true
+	p, err := newReplay(q, tr, 1, running)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,12 +194,12 @@ func TestAQuestionWithoutSlotsDoesNotDenyTheRunningWorkers(t *testing.T) {
 	for _, workers := range []int{0, 4} {
 		tr, q := weekOfBursts(4)
 		q.Running, q.Load.Workers = 5*workers, 0
-		p, err := NewReplay(q, tr, 1, q.Workers)
+		p, err := newReplay(q, tr, 1, q.Workers)
 		if err != nil {
 			t.Fatal(err)
 		}
 		q.Live, q.Load.Run, q.Load.Arrivals = &Lane{}, time.Second, 1
-		forecast, err := New(q)
+		forecast, err := fromAverages(q)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -219,7 +219,8 @@ func TestMissingWorkNeverScalesDown(t *testing.T) {
 	trace, q := weekOfBursts(10)
 	trace.Missing = missingWork
 	r := replayOf(t, trace, q)
-	for _, r := range []*Report{r, FromAverages(r)} {
+	q.Wait = 0
+	for _, r := range []*Report{r, Request{CurrentLoad: true}.combine(mustAnswer(t, q), r.Replay)} {
 		text, err := json.Marshal(r)
 		if err != nil || !strings.Contains(string(text), `"doubt":"`+missingWork) {
 			t.Errorf("the doubt is missing in %s: %v", text, err)

@@ -18,8 +18,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Measured returns the question for a running lane. Its backlog is all that waits for a slot.
-func Measured(name string, m ops.Measurement, declared *waybill.Registry) Question {
+// questionOf returns the question for a running lane. Its backlog is all that waits for a slot.
+func questionOf(name string, m ops.Measurement, declared *waybill.Registry, since time.Time) Question {
 	week := coverage.Of(m)
 	if week != nil && week.IsUnusable() { // the runs that are left say nothing about the others
 		m.Attempts, m.Limits = nil, strings.TrimSpace(week.Missing+"\n"+m.Limits)
@@ -41,12 +41,12 @@ func Measured(name string, m ops.Measurement, declared *waybill.Registry) Questi
 	if m.Limited.Receiver != "" {
 		q.limitTo(m)
 	}
-	q.receivers = receiversOf(m, declared)
+	q.receivers = receiversOf(m, declared, since)
 	return q
 }
 
 // receiversOf returns the advice for each receiver that has run.
-func receiversOf(m ops.Measurement, declared *waybill.Registry) (all []Receiver) {
+func receiversOf(m ops.Measurement, declared *waybill.Registry, since time.Time) (all []Receiver) {
 	week, byKey := coverage.Of(m), map[string]Receiver{}
 	for _, attempt := range m.Attempts {
 		if r := byKey[attempt.Receiver]; !attempt.TakenAt.IsZero() {
@@ -55,10 +55,11 @@ func receiversOf(m ops.Measurement, declared *waybill.Registry) (all []Receiver)
 		}
 	}
 	if week != nil {
+		lacksOlder := week.SkipsOlder && !since.IsZero() && m.Now.Sub(since) > coverage.Week+time.Hour
 		for _, account := range week.Accounts {
 			r := byKey[account.Key]
 			r.Runs, r.Longest = max(r.Runs, int(account.Total.Runs)), max(r.Longest, account.Total.Longest)
-			r.lacksRuns, r.skipsOlder = !account.IsComplete, week.SkipsOlder
+			r.lacksRuns = !account.IsComplete || lacksOlder
 			byKey[account.Key] = r
 		}
 	}
@@ -80,22 +81,6 @@ func receiversOf(m ops.Measurement, declared *waybill.Registry) (all []Receiver)
 		all = append(all, r)
 	}
 	return all
-}
-
-// ForPeriod returns the measured question for the period since a time. If that was over a week ago, some of its runs may
-// be unknown.
-func ForPeriod(q Question, since, now time.Time) Question {
-	if since.IsZero() || now.Sub(since) <= replay.DefaultPeriod+time.Hour {
-		return q
-	}
-	q.receivers = slices.Clone(q.receivers)
-	for i := range q.receivers {
-		if r := &q.receivers[i]; r.skipsOlder {
-			r.lacksRuns = true
-			r.advise()
-		}
-	}
-	return q
 }
 
 // withRunsOf adds the runs that a trace has seen, because it looks through more of a large history than a measurement.
@@ -151,7 +136,6 @@ type Receiver struct {
 	declaredTimeout float64
 	recoversQuickly bool
 	lacksRuns       bool // so a longer one than Longest is possible
-	skipsOlder      bool // the same, but only for those from over a week ago
 }
 
 const (

@@ -43,8 +43,8 @@ func TestABusyLaneGetsAdviceForItsTimeout(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			forecast := &Report{Receivers: Measured(waybill.DefaultLane, m, declared).receivers}
-			r := WithReplay(forecast, &Replay{trace: trace}).Receivers[0]
+			forecast := &Report{Receivers: questionOf(waybill.DefaultLane, m, declared, time.Time{}).receivers}
+			r := Request{}.combine(forecast, &Replay{trace: trace}).Receivers[0]
 			return r, strings.Join(r.lines(), " ")
 		}
 		add("1", 72*time.Hour, 200*time.Second, "")

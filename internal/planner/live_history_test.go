@@ -42,7 +42,7 @@ func TestNoTimeoutIsShorterThanARunOfTheWeek(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return strings.Join(Measured(waybill.DefaultLane, m, reg).receivers[0].lines(), " ")
+			return strings.Join(questionOf(waybill.DefaultLane, m, reg, time.Time{}).receivers[0].lines(), " ")
 		}
 		add(72*time.Hour, 200*time.Second, "")
 		add(time.Hour, time.Second, "")
@@ -120,7 +120,7 @@ func TestAHealthyLaneLacksNoWork(t *testing.T) {
 		}
 		m, err := ops.Measure(t.Context(), st, nil, waybill.DefaultLane)
 		lacksAdvice := func(r Receiver) bool { return r.Runs >= enoughRuns && r.Timeout == 0 }
-		if all := Measured(waybill.DefaultLane, m, reg).receivers; err != nil || slices.ContainsFunc(all, lacksAdvice) {
+		if all := questionOf(waybill.DefaultLane, m, reg, time.Time{}).receivers; err != nil || slices.ContainsFunc(all, lacksAdvice) {
 			t.Errorf("%v, %+v", err, all)
 		}
 	})

@@ -119,9 +119,9 @@ func TestAdviceForARunningLane(t *testing.T) {
 		if test.change != nil {
 			test.change(&test.lane)
 		}
-		question := Measured("default", test.lane, waybill.NewRegistry())
+		question := questionOf("default", test.lane, waybill.NewRegistry(), time.Time{})
 		question.Within = test.within
-		r, err := New(question)
+		r, err := fromAverages(question)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue

@@ -70,7 +70,7 @@ func forRandomQuestions(t *testing.T, check func(q Question, r *Report) error) {
 
 func mustAnswer(t *testing.T, q Question) *Report {
 	t.Helper()
-	r, err := New(q)
+	r, err := fromAverages(q)
 	if err != nil {
 		t.Fatalf("%s: %v", q.Command(), err)
 	}

@@ -1,5 +1,6 @@
-// Package planner says in words and as a chart what package sizing calculates. The command size
-// and the dashboard show it.
+// Package planner tells you how many workers and how long a lease a load needs, in numbers, words and charts. The command
+// size and the dashboard both ask through [Answer]. It has two models: a replay of recorded traffic, and the formulas of
+// package sizing, which only need averages.
 //
 // The API of package web names Report and Lane, so their exported fields and methods stay forever. Add a function
 // instead of a method.
@@ -7,267 +8,129 @@ package planner
 
 import (
 	"cmp"
+	"context"
 	"errors"
-	"math"
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/sizing"
+	"github.com/waybill-go/waybill/internal/planner/replay"
 )
 
-// Question is what a planner asks. Load.Workers is all slots, including those that stay free.
-type Question struct {
-	Load sizing.Load
-	Workers
-	Within   time.Duration // the time in which the backlog must end; 0 is any
-	Wait     time.Duration // the time in which deliveries must start, at the confidence; 0 is any
-	Outage   time.Duration // the arrivals of this time join the backlog, and all other times count from its end
-	NoWindow bool          // the text also has the lease for relays without a window
-	Live     *Lane         // nil if the load was not measured
-	Running  int           // the slots that the lane has today, which figures and charts compare with; 0 is unknown
-
-	// ProcessesGiven means that the user has chosen Processes. Otherwise a replay adds or removes workers with the slots.
-	ProcessesGiven bool
-	// SlotsGiven means that the user has chosen Load.Workers, even if those are the running slots.
-	SlotsGiven bool
-	// Missing says which work the history lacks, if the load's averages come from that history.
-	Missing string
-
-	receivers                   []Receiver
-	workerSlots, runningWorkers int // see sizeWorkers
-}
-
-// Report is the advice for a load. Its Load has only the slots that can run, and the leases of its Answer are for
-// relays without a window.
-type Report struct {
-	sizing.Answer
-	Verdict  Verdict `json:"verdict,omitempty"` // of the given lease: as a measured lane runs, or else without a window
-	Within   float64 `json:"within_seconds,omitempty"`
-	WaitGoal float64 `json:"wait_goal_seconds,omitempty"`
-	// Slots are needed to meet those goals, or else for the arrivals. They are missing if no number is enough.
-	Slots      int `json:"slots_needed,omitempty"`
-	UsualSlots int `json:"usual_slots,omitempty"` // to end within that time in half of all cases
-	// RateNeeded is set if the given rate is too low. Then the needed slots are for this rate.
-	RateNeeded float64 `json:"rate_needed_per_second,omitempty"`
-
-	UsefulSlots int        `json:"useful_slots,omitempty"` // more do not help under the rate limit
-	FreeSlots   int        `json:"free_slots,omitempty"`   // that workers keep for their other receivers
-	Saturated   bool       `json:"saturated,omitempty"`    // arrivals leave less than a tenth of the slots free
-	Spread      *Spread    `json:"spread,omitempty"`       // if the run time was given as percentiles
-	Receivers   []Receiver `json:"receivers,omitempty"`
-	Table       []Row      `json:"table,omitempty"`
-	Live        *Lane      `json:"live,omitempty"`
-	Replay      *Replay    `json:"replay,omitempty"` // with a goal for the wait, the needed slots and the waits come from it
-	Doubt       string     `json:"doubt,omitempty"`  // why the answer may be wrong, in words that can change
-
-	forecast *Report // the same without the replay
-	question Question
-	limit    float64 // the rate that more slots do not raise
-	endless  bool    // rows arrive at least as fast as they are settled
-	partial  bool    // deliveries wait for something that the model lacks, such as the limit of a key
-	measured bool    // Wait is a measured one, because that is longer than the calculated one
-}
-
-// Spread is the margin for many runs between the two percentiles.
-type Spread struct {
-	Run   float64 `json:"run_seconds"`            // the average
-	Slots int     `json:"slots_needed,omitempty"` // as advised with that average
-	text  string
-}
-
-// Lane has the measurements of a running lane.
-type Lane struct {
-	Lane string `json:"lane"`
-	sizing.Observed
-	Limits   string `json:"limits,omitempty"`    // a line for each receiver with deliveries that wait for order or limits
-	AtLimit  bool   `json:"at_limit,omitempty"`  // the lane has no other backlog, so more workers do not help
-	NoWindow bool   `json:"no_window,omitempty"` // a running relay has no window
-}
-
-// ErrIdle is returned if only a faster rate than the measured one could make a lease long enough.
-var ErrIdle = errors.New("the workers have always kept up, so their top speed is unknown: " +
-	"measure again while there is a backlog, or pass --rate")
-
-// New calculates the advice.
-func New(q Question) (*Report, error) {
-	r, live := &Report{Within: q.Within.Seconds(), Receivers: q.receivers, Live: q.Live, question: q}, q.Live
-	r.WaitGoal = q.Wait.Seconds()
-	load, err := q.load()
+// Answer replays the source's traffic if the request is about that, and otherwise calculates with averages.
+func Answer(ctx context.Context, source Source, req Request) (*Report, error) {
+	trace, err := req.read(ctx, source)
 	if err != nil {
 		return nil, err
 	}
-	if live != nil && live.LowerBound && (load.Workers > 0 || q.hasGoal() || (load.Backlog == 0 && load.Arrivals > 0)) {
-		load.Drain, load.Samples, live.LowerBound = 0, 0, false // the slots and the run time say more
+	if trace == nil {
+		return fromAverages(req.averages(req.Wait))
 	}
-	if err := r.plan(&load); err != nil {
+	var current *Report // a lane also gets advice on its leases and timeouts
+	if req.Live != nil {
+		if current, err = fromAverages(req.averages(0)); err != nil {
+			return nil, err
+		}
+	}
+	replayed, err := req.replay(trace, source.measured.Workers)
+	if err != nil {
 		return nil, err
 	}
-	if err := r.size(load); err != nil {
-		return nil, err
-	}
-	if live != nil {
-		r.judgeLane(live)
-	} else if load.Lease > 0 {
-		r.Verdict = judge(r.Answer)
-	}
-	if live != nil && live.LowerBound && r.Verdict != LongEnough {
-		// Workers may be much faster than the measured rate, so no other verdict is certain.
-		return nil, ErrIdle
-	}
-	if q.P50 > 0 && q.P99 > q.P50 {
-		r.addSpread()
-	}
-	if r.Doubt = q.Missing; r.Doubt != "" {
-		r.Slots = raised(r.Slots, q.Running)
-	}
-	return r, nil
+	return req.combine(current, replayed), nil
 }
 
-// size calculates the Answer. If the load is endless, the rest of the advice is still useful.
-func (r *Report) size(load sizing.Load) (err error) {
-	q, known := r.question, r.Live == nil || !r.Live.LowerBound // or else workers may be much faster
-	if r.Answer, err = sizing.Size(load); errors.Is(err, sizing.ErrArrivals) || errors.Is(err, sizing.ErrTooLong) {
-		r.endless, load.Arrivals = known, 0
-		r.Answer, err = sizing.Size(load)
-	}
-	if err != nil {
-		return err
-	}
-	r.Saturated = r.endless || (known && load.Arrivals >= r.LowDrain)
-	if !q.hasGoal() && load.Backlog > 0 && !r.Saturated {
-		r.Slots = 0 // those for the arrivals alone would hardly end the backlog
-	}
-	if r.endless {
-		const never = 100 * 365 * 24 * 3600 // seconds, the longest time that package sizing calculates
-		r.End, r.LatestEnd, r.UsualWait, r.LongWait, r.Wait, r.Lease = never, never, never, never, never, never
-	} else if q.Outage > 0 { // the first arrival waits for the whole outage
-		first := q.Outage.Seconds() + float64(q.Load.Backlog)/r.rate()
-		r.UsualWait, r.LongWait = max(r.UsualWait, first/2), max(r.LongWait, first)
-	}
-	r.WorkersNeeded = q.slotsFor(r.WorkersNeeded)
-	r.FreeSlots = cmp.Or(q.Load.Workers, q.slotsFor(r.Load.Workers)) - r.Load.Workers
-	return nil
+// Request is a question, and how it was asked. For a lane, start from [Source.Question].
+type Request struct {
+	Question
+	Growth float64                 // multiplies the traffic; 0 means 1
+	Given  func(input string) bool // reports whether the user has chosen an input, by the name of its flag; may be nil
+	Reuse  *Replay                 // from an earlier answer, to save the time of another one
+
+	// The command, its JSON, the page and the API differ in the following ways, and scripts rely on that.
+
+	// AveragesOnly leaves the history unread. The dashboard sets it for a rate limit, and its API also for growth alone.
+	AveragesOnly bool
+	// CurrentLoad takes the report's slots and waits from the averages, and only puts the replay beside them. Scripts scale
+	// their workers by the command's JSON, so last week's import must not change it unless they ask for a replay.
+	CurrentLoad bool
+	// Fallback lets the averages answer if the history is too short or can't be read. It gets the error of a failed read.
+	Fallback func(error)
+	// Scenario replaces the question's averages. The dashboard's are rounded for its sliders, and use [SlotTime].
+	Scenario *Question
 }
 
-// addSpread answers the question again for the same slots, and lognormal run times with the same percentiles.
-func (r *Report) addSpread() {
-	q := r.question
-	q.Load.Run, q.Load.CV = q.spread()
-	q.P50, q.P99, q.Load.Workers = 0, 0, r.AllSlots()
-	other, err := New(q)
-	r.Spread = &Spread{Run: q.Load.Run.Seconds()}
-	if err != nil {
-		r.Spread.text = err.Error() + "."
-		return
-	}
-	r.Spread.Slots, r.Spread.text = other.advised(), other.outcome()[0]
-}
-
-// judgeLane judges the lease of a running lane.
-func (r *Report) judgeLane(live *Lane) {
-	asMeasured := r.Load.Backlog == live.Queued+live.Due && r.question.Load.Workers == live.Load.Workers
-	if wait := max(live.WaitP99, live.OldestWait); asMeasured && wait > r.Wait {
-		r.Wait, r.Lease, r.measured = wait, math.Ceil(wait), true
-	}
-	r.partial = live.Limits != "" && r.Load.RateLimit == 0
-	if live.AtLimit || r.measured {
-		r.WorkersNeeded = 0
-	}
-	r.Verdict = LongEnough // a relay with a window does not send a message again while it waits
-	if live.NoWindow {
-		r.Verdict = judge(r.Answer)
-	}
-}
-
-// TooFewSlots reports whether a goal, or the arrivals of a plan, leave the slots without their reserve.
-func (r *Report) TooFewSlots() bool {
-	if r.Replay != nil {
-		return r.Replay.question.Wait > 0 && r.Replay.misses()
-	}
-	if r.Within == 0 && r.WaitGoal == 0 {
-		return r.Saturated && r.question.Live == nil
-	}
-	return r.endless || r.Slots == 0 || r.AllSlots() < r.Slots || r.RateNeeded > 0
-}
-
-// onlyLacksReserve reports whether the forecast meets the goals, although TooFewSlots is true.
-func (r *Report) onlyLacksReserve() bool {
-	return r.TooFewSlots() && r.question.hasGoal() && (r.Within == 0 || r.LatestEnd <= r.Within) && !r.waitsTooLong()
-}
-
-func (r *Report) waitsTooLong() bool {
-	_, long := r.waits()
-	return r.WaitGoal > 0 && long > r.WaitGoal
-}
-
-// Endless reports whether rows arrive at least as fast as they are settled.
-func (r *Report) Endless() bool { return r.endless }
-
-// tooCloseToTell reports whether the load only counts as endless because the measured throughput has an error.
-func (r *Report) tooCloseToTell() bool {
-	return r.endless && r.Load.Samples > 0 && r.question.Load.Arrivals < r.rate()
-}
-
-// AllSlots returns the slots that the Answer is for, including those that stay free.
-func (r *Report) AllSlots() int { return r.Load.Workers + r.FreeSlots }
-
-// Verdict rates a lease.
-type Verdict string
-
-const (
-	LongEnough Verdict = "long enough"
-	Tight      Verdict = "tight"
-	TooShort   Verdict = "too short"
+// With one of these inputs, a request is about another load than a lane has recorded.
+var (
+	LoadInputs = []string{"backlog", "arrivals", "outage", "within", "rate"}
+	RunInputs  = []string{"run", "cv", "p50", "p99"}
 )
 
-// A lease is tight if messages may wait for more than this share of it.
-const tightShare = 0.8
-
-func judge(answer sizing.Answer) Verdict {
-	switch {
-	case answer.Wait > answer.Judged || !answer.Converges:
-		return TooShort
-	case answer.Wait > tightShare*answer.Judged:
-		return Tight
-	}
-	return LongEnough
+func (req Request) gives(anyOf ...string) bool {
+	return req.Given != nil && slices.ContainsFunc(anyOf, req.Given)
 }
 
-// Row is one row of the table that compares leases.
-type Row struct {
-	Lease float64 `json:"lease_seconds"`
-	Holds int     `json:"holds_rows"` // rows that start within the lease
-	Note  string  `json:"note,omitempty"`
-	sizing.Prediction
+// HistoryError means that a lane's history is too short to replay, or can't be read.
+type HistoryError struct{ error }
+
+func (e HistoryError) Unwrap() error { return e.error }
+
+// read returns the traffic to replay, or nil if the averages have to answer.
+func (req Request) read(ctx context.Context, source Source) (*replay.Trace, error) {
+	isOtherLoad := req.Live != nil && req.gives(slices.Concat(LoadInputs, RunInputs)...)
+	if source.Traffic == nil || req.AveragesOnly || isOtherLoad {
+		return nil, nil
+	}
+	switch trace, err := source.Traffic(ctx); {
+	case err == nil:
+		return trace, nil
+	case req.Fallback == nil || errors.Is(err, replay.ErrExplained):
+		return nil, HistoryError{err}
+	case !errors.Is(err, replay.ErrTooFew):
+		req.Fallback(err)
+	}
+	return nil, ctx.Err()
 }
 
-// commonLeases are candidates for the table, in seconds.
-var commonLeases = []float64{1, 5, 10, 30, 60, 300, 600, 900, 1200, 1800, 2700, 3600, 7200, 14400, 28800, 86400}
+// averages returns the question with a goal for the wait, and without the measurements that the user's inputs overrule.
+func (req Request) averages(wait time.Duration) Question {
+	if req.Scenario != nil {
+		return *req.Scenario
+	}
+	q := req.Question
+	q.Wait, q.Load.Arrivals = wait, q.Load.Arrivals*cmp.Or(req.Growth, 1)
+	if req.gives("arrivals") && req.gives("run", "p50") { // nothing comes from the history
+		q.Missing = ""
+	}
+	changesRate := q.Load.Workers > 0 && req.gives("slots", "run", "p50", "receiver-count", "processes")
+	if q.Live != nil && (changesRate || req.gives("rate")) {
+		q.Load.Samples, q.Live.LowerBound = 0, false
+		if !req.gives("rate") {
+			q.Load.Drain = 0
+		}
+	}
+	return q
+}
 
-// Compare adds the table. It compares the recommended and the given lease with up to five
-// shorter ones.
-func (r *Report) Compare() error {
-	if r.endless { // no lease is long enough
-		return nil
+func (req Request) replay(trace *replay.Trace, running Workers) (*Replay, error) {
+	if req.Reuse != nil {
+		return req.Reuse, nil
 	}
-	below := slices.DeleteFunc(slices.Clone(commonLeases), func(lease float64) bool { return lease >= r.Lease })
-	leases := append(below[max(0, len(below)-5):], r.Lease, r.Judged)
-	slices.Sort(leases)
-	for _, lease := range slices.Compact(leases) {
-		load := r.Load
-		load.Lease = time.Duration(lease * float64(time.Second))
-		other, err := sizing.Size(load)
-		if err != nil {
-			return err
-		}
-		row := Row{Lease: lease, Holds: other.MaxBacklog, Prediction: other.Prediction}
-		switch lease {
-		case r.Lease:
-			row.Note = "recommended"
-		case r.Judged:
-			row.Note = "yours"
-		}
-		r.Table = append(r.Table, row)
+	q := req.Question
+	q.processesGiven, q.slotsGiven = req.gives("processes"), req.gives("slots")
+	q.P50, q.P99 = 0, 0 // the trace has the run times
+	if !req.gives("rate-limit") {
+		q.Load.RateLimit = 0 // and the receivers' own limits
 	}
-	return nil
+	return newReplay(q, trace, cmp.Or(req.Growth, 1), running)
+}
+
+// combine adds a replay to the report for the current load, which is nil for a file.
+func (req Request) combine(current *Report, p *Replay) *Report {
+	r := cmp.Or(current, &Report{question: p.question, onlyReplay: true})
+	r.Replay, r.Doubt, r.Receivers = p, p.doubt(), withRunsOf(p.trace, r.Receivers)
+	if !req.CurrentLoad || r.onlyReplay {
+		r.WaitGoal, r.Slots, r.UsualWait, r.LongWait = p.Goal, p.Needed, p.UsualWait, p.LongWait
+	} else if p.lacksWork() && !p.trace.HasRecent { // the averages come from the same history
+		r.Slots = raised(r.Slots, r.question.Running)
+	}
+	return r
 }

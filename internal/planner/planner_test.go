@@ -13,7 +13,7 @@ func TestALaneAtItsLimitNeedsNoWorkers(t *testing.T) {
 	load := sizing.NewLoad(1000)
 	load.Workers, load.Run, load.Lease = 2, time.Second, time.Minute
 	for _, atLimit := range []bool{false, true} {
-		report, err := New(Question{Load: load, Live: &Lane{AtLimit: atLimit}})
+		report, err := fromAverages(Question{Load: load, Live: &Lane{AtLimit: atLimit}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -71,9 +71,9 @@ type Today struct {
 	Since     time.Time `json:"since,omitzero"` // set if only the time since the newest worker started was compared
 }
 
-// NewReplay answers a question from a trace that has grown by a factor. Of the question's load, it only uses the slots,
+// newReplay answers a question from a trace that has grown by a factor. Of the question's load, it only uses the slots,
 // the confidence and the rate limit, which replaces those of the receivers. running describes today's workers.
-func NewReplay(q Question, trace *replay.Trace, growth float64, running Workers) (*Replay, error) {
+func newReplay(q Question, trace *replay.Trace, growth float64, running Workers) (*Replay, error) {
 	share := q.Load.Confidence
 	switch _, _, _, err := q.Apply(q.Load.Workers, q.Load.Run, q.Load.CV); {
 	case err != nil:
@@ -112,6 +112,9 @@ func NewReplay(q Question, trace *replay.Trace, growth float64, running Workers)
 	if trace.Lane != "" {
 		p.Today = p.compare(running)
 	}
+	if p.lacksWork() {
+		p.keepToday()
+	}
 	return p, nil
 }
 
@@ -133,7 +136,7 @@ func (p *Replay) fewestSlots(d *replay.Demand, workers int) int {
 	all := workers * q.workerSlots
 	slots := all - q.workerSlots + 1
 	slots += sort.Search(all-slots, func(i int) bool { return meets(slots+i, workers) })
-	if q.ProcessesGiven {
+	if q.processesGiven {
 		slots = max(slots, smallest(slots, mostSlots, func(n int) bool { return meets(n, q.Processes) }))
 	}
 	return slots

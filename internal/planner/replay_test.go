@@ -84,11 +84,11 @@ func TestAdviceFromAReplay(t *testing.T) {
 			c.change(tr, &q)
 		}
 		q.Load.Workers = q.Running
-		p, err := NewReplay(q, tr, cmp.Or(c.growth, 1), q.Workers)
+		p, err := newReplay(q, tr, cmp.Or(c.growth, 1), q.Workers)
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		r := WithReplay(nil, p)
+		r := Request{}.combine(nil, p)
 		text := strings.Join(append(r.Paragraphs()[0], r.Input()), "\n")
 		for also := range strings.SplitSeq(c.also, "|") {
 			if r.Slots != c.slots || !strings.HasPrefix(text, c.first) || !strings.Contains(text, also) {

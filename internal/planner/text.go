@@ -15,7 +15,7 @@ import (
 // Paragraphs returns the whole advice. The first line of each paragraph is an answer, and the others explain it.
 func (r *Report) Paragraphs() [][]string {
 	all := [][]string{r.answer()}
-	if r.Replay != nil && r.forecast == nil {
+	if r.onlyReplay {
 		return all
 	}
 	without := []string{"With --no-window: " + r.Sentence(), r.Reason()}

@@ -39,7 +39,7 @@ func (p *Replay) answer() (lines []string) {
 	add(p.Needed > 0 && p.Typical > 0 && p.Needed >= 2*p.Typical, "Unusual traffic decides this answer, and a typical day "+
 		"needs at most half as many slots. If that was an import that can wait, give it its own lane.")
 	add(true, p.longRuns())
-	add(p.Today == nil && !q.ProcessesGiven, "For workers of another size, pass --slots and --processes.")
+	add(p.Today == nil && !q.processesGiven, "For workers of another size, pass --slots and --processes.")
 	add(q.Receivers == 0 && p.Today == nil, receiverCountHint)
 	add(q.Wait == 0, "To plan for a different wait, pass --wait.")
 	return lines

@@ -74,7 +74,7 @@ func (w Workers) slotsFor(usable int) int {
 // sizeWorkers decides how many slots each worker of a replay has. sizes are those of the running workers. If they differ,
 // the most common one counts, because the others are usually left over from a deploy or run beside a web server.
 func (q *Question) sizeWorkers(running Workers, sizes []int) {
-	q.ProcessesGiven = q.ProcessesGiven && q.Processes > 0 // --processes 0 leaves the number open
+	q.processesGiven = q.processesGiven && q.Processes > 0 // --processes 0 leaves the number open
 	q.runningWorkers = cmp.Or(len(sizes), running.Processes, 1)
 	common, counts := 0, map[int]int{}
 	for _, size := range sizes {
@@ -83,7 +83,7 @@ func (q *Question) sizeWorkers(running Workers, sizes []int) {
 		}
 	}
 	switch {
-	case q.ProcessesGiven && q.Load.Workers > 0 && (q.Load.Workers != q.Running || (q.SlotsGiven && q.regroups())):
+	case q.processesGiven && q.Load.Workers > 0 && (q.Load.Workers != q.Running || (q.slotsGiven && q.regroups())):
 		q.workerSlots = max(1, q.Load.Workers/q.Processes)
 	default:
 		q.workerSlots = cmp.Or(common, q.Running/q.runningWorkers, share.DefaultSlots)
@@ -91,12 +91,12 @@ func (q *Question) sizeWorkers(running Workers, sizes []int) {
 }
 
 // regroups reports whether the question divides the slots among another number of workers than are running.
-func (q Question) regroups() bool { return q.ProcessesGiven && q.Processes != q.runningWorkers }
+func (q Question) regroups() bool { return q.processesGiven && q.Processes != q.runningWorkers }
 
 // replayed describes the workers that have that many slots between them.
 func (q Question) replayed(slots int) replay.Slots {
 	switch {
-	case q.ProcessesGiven:
+	case q.processesGiven:
 		return q.spreadOver(slots, q.Processes)
 	case slots == q.Running:
 		return q.spreadOver(slots, q.runningWorkers)

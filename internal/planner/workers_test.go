@@ -37,12 +37,12 @@ func TestAReplayAnswersInWorkers(t *testing.T) {
 			}
 		}
 		q := Question{Load: sizing.NewLoad(0), Workers: c.asked, Wait: 5 * time.Second}
-		q.ProcessesGiven = c.asked != c.running
+		q.processesGiven = c.asked != c.running
 		for _, size := range c.sizes {
 			q.Running += size
 		}
 		q.Load.Workers = max(q.Running, c.slots)
-		p, err := NewReplay(q, tr, 1, c.running)
+		p, err := newReplay(q, tr, 1, c.running)
 		if err != nil {
 			t.Fatal(name, err)
 		}

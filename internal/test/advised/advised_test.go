@@ -70,14 +70,15 @@ func TestFollowingTheAdviceMeetsTheGoal(t *testing.T) {
 func follow(t *testing.T, s *scenario, whyWasteful string) (confident bool) {
 	story := path.Base(t.Name()) + " " + s.String()
 	defer func() { t.Log(story) }()
-	p, trace := ask(t, s)
-	if p == nil {
+	report, trace := ask(t, s)
+	if report == nil {
 		story += "; too little history"
 		return false
 	}
+	p := report.Replay
 	story += fmt.Sprintf("; measured %.1fs, replayed %.1fs, outages %.0f", p.Today.Measured, p.Today.Replayed, periodsOf(trace))
 	if p.Today.Disagrees || trace.Missing != "" {
-		story += "; not confident. " + trace.Missing
+		story += "; not confident. " + report.Doubt
 		return false
 	}
 	if found := len(trace.Outages) > 0; found != (s.trouble != "") {
@@ -112,26 +113,25 @@ func follow(t *testing.T, s *scenario, whyWasteful string) (confident bool) {
 }
 
 // ask does what `bridge size --live` does. It returns nil if too little history is left.
-func ask(t *testing.T, s *scenario) (*planner.Replay, *replay.Trace) {
+func ask(t *testing.T, s *scenario) (*planner.Report, *replay.Trace) {
 	l := newLane(t, s)
 	defer l.runToday()()
 	measured, err := ops.Measure(t.Context(), l.store, nil, waybill.DefaultLane)
 	if err != nil {
 		t.Fatal(err)
 	}
-	trace, err := replay.OfLane(t.Context(), l.store, waybill.DefaultLane, time.Time{})
+	source := planner.FromLane(l.store, waybill.DefaultLane, measured, time.Time{})
+	req := planner.Request{Question: source.Question(), Growth: float64(s.growth)}
+	req.Wait = s.goal
+	report, err := planner.Answer(t.Context(), source, req)
 	if errors.Is(err, replay.ErrExplained) {
 		return nil, nil
-	} else if err != nil {
+	}
+	trace, readErr := source.Traffic(t.Context())
+	if err := errors.Join(err, readErr); err != nil {
 		t.Fatal(err)
 	}
-	q := planner.Measured(waybill.DefaultLane, measured, l.store.Info().Registry)
-	q.Wait, q.Load.RateLimit = s.goal, 0
-	p, err := planner.NewReplay(q, trace, float64(s.growth), q.Workers)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p, trace
+	return report, trace
 }
 
 func periodsOf(trace *replay.Trace) (periods []replay.Period) {

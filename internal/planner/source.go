@@ -1,0 +1,71 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/runtimes"
+	"github.com/waybill-go/waybill/internal/planner/files"
+	"github.com/waybill-go/waybill/internal/planner/replay"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Source is a lane or a file. With the zero value, there are only the averages in the request.
+type Source struct {
+	Traffic  func(context.Context) (*replay.Trace, error)
+	measured Question
+}
+
+// FromLane returns a running lane with its history since a time. The zero time is a week ago.
+func FromLane(st store.Store, name string, m ops.Measurement, since time.Time) Source {
+	return Source{
+		Traffic:  func(ctx context.Context) (*replay.Trace, error) { return replay.OfLane(ctx, st, name, since) },
+		measured: questionOf(name, m, st.Info().Registry, since),
+	}
+}
+
+// Question returns the question for a lane as it is running. Each request needs its own, because [Answer] updates its Live.
+func (s Source) Question() Question {
+	s.measured.Live = new(*s.measured.Live)
+	return s.measured
+}
+
+// FromFile returns the jobs of a file. If they don't have run times, it adds random ones as the question describes them.
+func FromFile(name string, jobs *files.Jobs, q Question) (Source, error) {
+	if jobs.Runs == nil {
+		_, run, cv, err := q.Apply(0, q.Load.Run, q.Load.CV)
+		switch {
+		case err != nil:
+			return Source{}, err
+		case run <= 0:
+			return Source{}, fmt.Errorf("%s doesn't seem to have run times: pass their average as --run, or name their column "+
+				"with --run-column and --run-unit, or the times of their start and end with --run-column START,END", name)
+		case !(cv >= 0) || math.IsInf(cv*cv, 1):
+			return Source{}, fmt.Errorf("--cv %g: use a number that is 0 or more, such as 0.5", cv)
+		}
+		runs := runtimes.New(0, run.Seconds(), cv)
+		for range jobs.Due {
+			jobs.Runs = append(jobs.Runs, runs.Next(1))
+		}
+		if cv > 0 {
+			jobs.Notes = append(jobs.Notes, fmt.Sprintf("The run times are random, with --cv %.2g.", cv))
+		}
+	}
+	return Source{Traffic: func(context.Context) (*replay.Trace, error) { return traceOf(jobs), nil }}, nil
+}
+
+func traceOf(jobs *files.Jobs) *replay.Trace {
+	t := replay.FromTimes(jobs.Start, jobs.Due, jobs.Runs)
+	t.Notes, t.Missing, t.Interval = jobs.Notes, jobs.Missing, jobs.Interval.Seconds()
+	if jobs.Minutes != nil {
+		var periods []replay.Period
+		for _, period := range jobs.Periods {
+			periods = append(periods, replay.Period{From: period.From.Seconds(), To: period.To.Seconds()})
+		}
+		t.SetSample(periods, jobs.Minutes)
+	}
+	return t
+}
