@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/feature/figures"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -57,6 +58,8 @@ type Measurement struct {
 	NoWindow bool
 	// QuickRecovery reports that the lane has workers, and that all have Process.QuickRecovery.
 	QuickRecovery bool
+	// Hints are those of the status that say what a connection pooler costs this lane.
+	Hints []string
 	// Workers is the number of the lane's workers, and Receivers the most that one of them runs in all its lanes.
 	Workers, Receivers int
 	// Limited is the receiver with most of the lane's work, if its Limit decides the speed. Its Due deliveries
@@ -122,6 +125,7 @@ func measureLane(
 		return running.plansFor(r) && !r.TakesMany() // more events only make its calls larger
 	}))
 	running.Workers, running.Receivers = lane.Workers, len(receivers)
+	running.Hints = problem.PoolerHints(now, lane)
 	running.QuickRecovery = lane.Workers > 0
 	for _, process := range now.Processes {
 		if slices.Contains(process.Lanes, name) {

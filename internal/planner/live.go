@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/leasesource"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
 	"github.com/waybill-go/waybill/internal/planner/replay"
@@ -26,6 +27,7 @@ func questionOf(name string, m ops.Measurement, declared *waybill.Registry, sinc
 	}
 	live := &Lane{
 		Lane: name, Observed: sizing.Observe(m.Running), Limits: m.Limits, AtLimit: m.AtLimit, NoWindow: m.NoWindow,
+		Hints: m.Hints,
 	}
 	q := Question{Load: live.Load, Live: live, Running: m.Slots}
 	if week != nil && (!week.HasRecent || week.IsUnusable()) {
@@ -76,6 +78,7 @@ func receiversOf(m ops.Measurement, declared *waybill.Registry, since time.Time)
 		r.Receiver, r.recoversQuickly = key, m.QuickRecovery
 		if own := declared.Receiver(key); own != nil {
 			r.Declared, r.declaredTimeout = own.Lease.Seconds(), own.Timeout.Seconds()
+			r.hasDefaultLease = leasesource.Of(own) == leasesource.Registry
 		}
 		r.advise()
 		all = append(all, r)
@@ -135,6 +138,7 @@ type Receiver struct {
 
 	declaredTimeout float64
 	recoversQuickly bool
+	hasDefaultLease bool // the team has chosen it for all receivers
 	lacksRuns       bool // so a longer one than Longest is possible
 }
 
@@ -160,6 +164,9 @@ func (r *Receiver) advise() {
 	if r.lacksRuns {
 		r.Lease, r.Timeout = max(r.Lease, r.Declared), max(r.Timeout, r.declaredTimeout)
 	}
+	if r.hasDefaultLease {
+		r.Lease = r.Declared
+	}
 }
 
 func (r Receiver) leastTimeout() float64 {
@@ -181,7 +188,7 @@ func (r Receiver) lines() []string {
 	if r.Declared > 0 && r.Declared != r.Lease {
 		cost += " instead of " + Span(r.Declared)
 	}
-	if r.recoversQuickly {
+	if r.recoversQuickly && !r.hasDefaultLease {
 		cost = "A killed worker's runs restart within seconds anyway, and a long lease survives a database failover"
 	}
 	return []string{

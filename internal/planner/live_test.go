@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -64,6 +65,10 @@ func TestAdviceForARunningLane(t *testing.T) {
 			lane:   steady(100*ms, 4500*ms, 100*ms),
 			change: func(m *ops.Measurement) { m.NoWindow, m.Lease = true, 5*time.Second }, verdict: Tight,
 			want: []string{"Messages have waited 4.5s"}, lacks: []string{"is expected to"},
+		},
+		"a pooler": {
+			lane: steady(100*ms, ms, 100*ms), change: func(m *ops.Measurement) { m.Hints = []string{"set a lease"} },
+			verdict: LongEnough, want: []string{"Hint: set a lease."},
 		},
 		"full slots": {
 			lane: steady(100*ms, time.Second, 1950*ms), verdict: LongEnough,
@@ -131,6 +136,18 @@ func TestAdviceForARunningLane(t *testing.T) {
 		lacks := func(part string) bool { return !has(part) }
 		if r.Verdict != test.verdict || slices.ContainsFunc(test.want, lacks) || slices.ContainsFunc(test.lacks, has) {
 			t.Errorf("%s: want %q with %q and without %q, got %q:\n%s", name, test.verdict, test.want, test.lacks, r.Verdict, text)
+		}
+	}
+}
+
+func TestAdviceKeepsTheDefaultLeaseThatATeamHasChosen(t *testing.T) {
+	reg := waybill.NewRegistry()
+	reg.SetDefaultLease(80 * time.Second)
+	reg.Add(waybill.Receiver{Key: "mail", Event: "a", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	m := steady(time.Second, 0, time.Second)
+	for _, m.QuickRecovery = range []bool{false, true} {
+		if got := receiversOf(m, reg, time.Time{})[0]; got.Lease != 80 || got.Timeout != 30 {
+			t.Errorf("quick recovery: %t: got %+v", m.QuickRecovery, got)
 		}
 	}
 }

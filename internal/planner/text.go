@@ -38,6 +38,9 @@ func (r *Report) Paragraphs() [][]string {
 	for _, receiver := range r.Receivers {
 		all = append(all, receiver.lines())
 	}
+	if r.Live != nil && len(r.Live.Hints) > 0 {
+		all = append(all, []string{"Hint: " + strings.Join(r.Live.Hints, ". ") + "."})
+	}
 	return all
 }
 
