@@ -14,10 +14,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/spare"
 )
 
-// oldestTables is the migration of River that Waybill needs. It does not depend on River's
-// version, so that programs with different versions can share the tables.
-const oldestTables = 6
-
 // Check returns an error if River's tables are missing or old, or if River does not
 // allow the queue's name. It also checks the role's grants and policies, and that the server
 // accepts writes and can commit them.
@@ -31,10 +27,8 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 }
 
 func (b *Backend) checkOn(ctx context.Context, conn *pgxpool.Conn) error {
-	// Hidden migrations make the tables seem old. The check of the grants then names all hidden tables together.
-	tablesErr := b.checkTables(ctx, conn)
-	if tablesErr != nil && !b.hidesMigrations(ctx, conn) {
-		return tablesErr
+	if err := b.checkTables(ctx, conn); err != nil {
+		return err
 	}
 	err := b.checkWrites(ctx, conn)
 	if err == nil {
@@ -46,12 +40,7 @@ func (b *Backend) checkOn(ctx context.Context, conn *pgxpool.Conn) error {
 	if err != nil {
 		return fmt.Errorf("check River in %s: %w", b.place(), err)
 	}
-	return tablesErr
-}
-
-func (b *Backend) hidesMigrations(ctx context.Context, conn *pgxpool.Conn) (hidden bool) {
-	err := conn.QueryRow(ctx, "SELECT row_security_active($1::text)", b.table("river_migration")).Scan(&hidden)
-	return err == nil && hidden
+	return nil
 }
 
 func (b *Backend) checkWrites(ctx context.Context, conn *pgxpool.Conn) error {
@@ -65,7 +54,6 @@ func (b *Backend) checkWrites(ctx context.Context, conn *pgxpool.Conn) error {
 
 // grants omits those of backend_maintain.go, because deliveries continue without them.
 var grants = []ready.Grant{
-	{Roles: ready.Relay | ready.Worker, Privilege: "SELECT", Table: "river_migration"},
 	{Roles: ready.Relay, Privilege: "INSERT", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "UPDATE", Table: "river_job"},
@@ -120,29 +108,30 @@ type rowReader interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
+const useOwnTool = "apply River's migrations up to 6 with your own tool"
+
 func (b *Backend) checkTables(ctx context.Context, db rowReader) error {
-	version, err := b.tablesVersion(ctx, db)
-	if err == nil && version < oldestTables {
-		return fmt.Errorf("the tables of River in %s are missing or old: "+
-			"run `bridge migrate` with this backend (migration %d is missing)", b.place(), version+1)
+	_, suffice, err := b.findTables(ctx, db)
+	if err == nil && !suffice {
+		return fmt.Errorf("the tables of River in %s are missing or old: run `bridge migrate` with this backend, or %s",
+			b.place(), useOwnTool)
 	}
 	return err
 }
 
-// tablesVersion returns the last migration of River's tables, or 0. River's own functions for it
-// change their signatures, or fail on tables of a newer River.
-func (b *Backend) tablesVersion(ctx context.Context, db rowReader) (version int, err error) {
-	// The column line exists from migration 5 on.
-	err = db.QueryRow(ctx, fmt.Sprintf(`
-SELECT coalesce(max(version), 0) FROM %s AS m WHERE coalesce(to_jsonb(m) ->> 'line', 'main') = 'main'`,
-		b.table("river_migration"))).Scan(&version)
-	switch {
-	case err == nil || sqlState(err) == undefinedTable:
-		return version, nil
-	case sqlState(err) == noPermission:
+// findTables looks for the column that River's migration 6 adds, which is the last migration that Waybill needs. It
+// doesn't ask river_migration, because only River's own tool fills that table.
+func (b *Backend) findTables(ctx context.Context, db rowReader) (exist, suffice bool, err error) {
+	err = db.QueryRow(ctx, `
+SELECT count(*) > 0, count(*) FILTER (WHERE attname = 'unique_states') > 0
+  FROM pg_attribute WHERE attrelid = to_regclass($1::text)`, b.table("river_job")).Scan(&exist, &suffice)
+	if sqlState(err) == noPermission {
 		err = fmt.Errorf("%w: grant the role the permissions of docs/postgres.md", err)
 	}
-	return 0, fmt.Errorf("read River's migrations in %s: %w", b.place(), err)
+	if err != nil {
+		err = fmt.Errorf("look for River's tables in %s: %w", b.place(), err)
+	}
+	return exist, suffice, err
 }
 
 // After a switchover, open connections can still lead to the old primary. Reading succeeds

@@ -27,12 +27,11 @@ func TestCheckNeedsWrites(t *testing.T) {
 
 func TestAdviceForRowSecurityLeadsToADelivery(t *testing.T) {
 	t.Parallel()
-	for _, tables := range [][]string{{"river_job"}, {"river_migration"}, {"river_job", "river_queue", "river_migration"}} {
+	for _, tables := range [][]string{{"river_job"}, {"river_job", "river_queue"}} {
 		bubble.Run(t, strings.Join(tables, " "), func(t *testing.T) {
 			url := setup(t).url
 			name, roleURL := services.PostgresRole(t, url)
 			services.PostgresExec(t, url, strings.ReplaceAll(`GRANT USAGE ON SCHEMA public TO ROLE;
-				GRANT SELECT ON public.river_migration TO ROLE;
 				GRANT SELECT, INSERT, UPDATE, DELETE ON public.river_job, public.river_queue TO ROLE;
 				GRANT USAGE ON SEQUENCE public.river_job_id_seq TO ROLE`, "ROLE", name))
 			for _, table := range tables {

@@ -2,6 +2,7 @@ package river
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -15,7 +16,9 @@ import (
 )
 
 // Migrate creates or updates River's tables, and reports whether it changed anything. It leaves tables alone that
-// have River's migration 6, because they suffice for Waybill and may be the application's.
+// have River's migration 6, because they suffice for Waybill and may be the application's. If another tool, such as
+// goose, has created older tables, it returns an error and changes nothing.
+//
 // Several processes may call it at once. It waits for up to a minute for other transactions on the
 // tables, and lets new ones pass in that time.
 func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed bool, err error) {
@@ -27,12 +30,15 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 	if err != nil {
 		return false, err
 	}
-	version, err := b.tablesVersion(ctx, pool)
-	if err != nil {
+	exist, suffice, err := b.findTables(ctx, pool)
+	if err != nil || suffice {
 		return false, err
 	}
-	if version >= oldestTables {
-		return false, nil
+	if exist {
+		err := pool.QueryRow(ctx, "SELECT FROM "+b.table("river_migration")+" WHERE version = 2").Scan() // it creates river_job
+		if errors.Is(err, pgx.ErrNoRows) || sqlState(err) == undefinedTable {
+			return false, fmt.Errorf("the tables of River in %s are old, and another tool has created them: %s", b.place(), useOwnTool)
+		}
 	}
 	// A migration fails if another process finishes the same one first. That can happen once
 	// per migration.

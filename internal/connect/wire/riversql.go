@@ -50,13 +50,18 @@ const riverSchemaSQL = `-- River
 DO $$ BEGIN IF to_regnamespace('%[1]s') IS NULL THEN CREATE SCHEMA %[1]s; END IF; END $$;
 `
 
+// Like river.Migrate, a step leaves tables alone if they suffice, or if another tool has created them.
 // Only the last line ends with a semicolon, because migration tools split a file at such lines.
 const riverStepSQL = `
 DO $river$ BEGIN
+    IF EXISTS (SELECT FROM pg_attribute
+                WHERE attrelid = to_regclass('%[1]s.river_job') AND attname = 'unique_states') THEN RETURN; END IF; /**/
     IF to_regclass('%[1]s.river_migration') IS NOT NULL THEN
         IF EXISTS (SELECT FROM %[1]s.river_migration AS m
                     WHERE version = %[2]d AND COALESCE(to_jsonb(m) ->> 'line', 'main') = 'main') THEN RETURN; END IF; /**/
     END IF; /**/
+    IF %[2]d <= 2 AND to_regclass('%[1]s.river_job') IS NOT NULL THEN
+        RAISE 'the tables of River are old: apply its migrations up to 6 with your own tool'; END IF; /**/
     EXECUTE %[3]s; /**/
 END $river$;
 `
