@@ -173,6 +173,8 @@ var (
 
 // causeOf returns an error text without what differs between two errors of the same cause.
 func causeOf(text string) string {
+	text, _, _ = strings.Cut(text, "\ngoroutine ") // a long stack is cut off in a different place each time
+
 	if !jsonBegins.MatchString(text) { // JSON has the cause itself in quotes
 		text = quotedValue.ReplaceAllString(text, `""`)
 	}

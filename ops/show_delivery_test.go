@@ -286,6 +286,9 @@ func TestErrorsByCause(t *testing.T) {
 			{`400: {"error":"total must be a number"}`, `400: {"error":"unknown currency"}`, false},
 			{`400: {"error":"order 1 is closed"}`, `400: {"error":"order 2 is closed"}`, true},
 			{"can't read Ann's file", "can't open Ann's file", false},
+			{"panic: nil map\ngoroutine 7 [running]:\nmain.send(0x1)\n\t/src/sh", "panic: nil map\ngoroutine 812 [running]:\nmain.se", true},
+			{"panic: nil map\ngoroutine 7 [running]:\nmain.send()", "panic: closed channel\ngoroutine 7 [running]:\nmain.send()", false},
+			{"2 errors:\nno address", "2 errors:\nno name", false},
 		} {
 			b := setupActions(t)
 			b.fire(2)
