@@ -76,7 +76,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Deliveries to {{ $labels.receiver }} are quarantined, because they seem to crash their workers
-          description: "{{ $value }} deliveries are waiting. Deploy a fix, or roll back."
+          description: "{{ $value }} deliveries are waiting. Deploy a fix or roll back. After any other repair, run `bridge resume`."
           runbook_url: https://github.com/waybill-go/waybill/blob/main/docs/operate/runbook.md#workers-keep-crashing
 
       - alert: WaybillQueueDown
