@@ -82,7 +82,7 @@ func TestNewMessageOfAnOldDeliveryIsNotLost(t *testing.T) {
 		time.Sleep(time.Second)
 		equal(b, "problems while the message is on its way", b.problems(), "")
 		b.minutes(1, idleProcesses(), func() {})
-		contains(b.T, b.problems(), "the queue has probably lost messages for crm")
+		contains(b.T, b.problems(), getNothing)
 	}
 	t.Run("after a pause", func(t *testing.T) {
 		plainTest(t, takes(0), func(b *testBundle) {
@@ -103,6 +103,24 @@ func TestNewMessageOfAnOldDeliveryIsNotLost(t *testing.T) {
 				b.fireKey("acme", 1)
 				b.minutes(minutes, idleProcesses(), func() { b.end("crm", down) })
 				check(b)
+			})
+		})
+	}
+}
+
+func TestWorkersWithOtherWorkAreNotBlamed(t *testing.T) {
+	for name, change := range map[string]func(worker *store.Process){
+		"plain tasks":  func(p *store.Process) { p.Queue = &store.QueueState{PlainTasks: 5} },
+		"another lane": func(p *store.Process) { p.Running = 9 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			plainTest(t, takes(0), func(b *testBundle) {
+				running := idleProcesses()
+				change(&running[2])
+				b.fireKey("acme", 1)
+				b.claim()
+				b.minutes(3, running, func() {})
+				equal(b, "problems", b.problems(), "")
 			})
 		})
 	}

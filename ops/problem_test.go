@@ -262,7 +262,7 @@ $ bridge retry --now --queue bulk
 		}, `slots_held crm crm-lane 6
 crm is slow and is occupying 0 of 10 worker slots: 6 deliveries are waiting, the oldest since 00:00:00
 it holds 10 of 10 slots
-Workers keep one slot free for other receivers. To see the slow runs:
+To see the slow runs:
 $ bridge running
 `},
 		{"slots_held by attempts that fail", func(b *testBundle) {
@@ -271,7 +271,7 @@ $ bridge running
 		}, `slots_held crm crm-lane 10
 crm is slow and is occupying 0 of 10 worker slots: 10 deliveries are waiting, the oldest since 00:00:00
 POST http://crm.test/hook: connection refused
-Workers keep one slot free for other receivers. To see the slow runs:
+To see the slow runs:
 $ bridge running
 `},
 		{"slots_held between two pauses", func(b *testBundle) {
@@ -285,7 +285,7 @@ $ bridge running
 			b.minutes(3, busy, nothing)
 		}, `slots_held crm crm-lane 15
 crm is slow and is occupying 5 of 10 worker slots: 15 deliveries are waiting, the oldest since 00:00:00
-Workers keep one slot free for other receivers. To see the slow runs:
+To see the slow runs:
 $ bridge running
 `},
 		{"slots_held by runs that have just timed out together", func(b *testBundle) {
@@ -301,7 +301,7 @@ $ bridge running
 			}
 		}, `slots_held crm crm-lane 15
 crm is slow and is occupying 5 of 10 worker slots: 15 deliveries are waiting, the oldest since 00:00:00
-Workers keep one slot free for other receivers. To see the slow runs:
+To see the slow runs:
 $ bridge running
 `},
 		{"slots_held while the oldest deliveries wait for their retries", func(b *testBundle) {
@@ -320,7 +320,7 @@ $ bridge running
 		}, `slots_held crm crm-lane 15
 crm is slow and is occupying 5 of 10 worker slots: 15 deliveries are waiting, the oldest since 00:00:00
 no answer within 30s
-Workers keep one slot free for other receivers. To see the slow runs:
+To see the slow runs:
 $ bridge running
 `},
 		{"throttled", func(b *testBundle) {
@@ -349,9 +349,11 @@ $ bridge retry --now --receiver crm
 			b.ends("mail", succeeded)
 			b.claim()
 			b.minutes(2, idle, nothing)
-		}, `late crm 1
-the queue has probably lost messages for crm: 1 delivery is waiting, the oldest since 00:00:00
-No deliveries are lost. Each will be queued again when its queue lease expires. To watch them go out:
+		}, `late crm crm-lane 1
+the workers of the lane crm-lane aren't getting any messages: 1 delivery is waiting, the oldest since 00:00:00
+The relay writes to the queue "waybill-crm-lane".
+Compare that name, the server, and the Redis database, River schema or RabbitMQ virtual host with the workers' settings. Your own consumer also needs Waybill's handler and a free slot.
+No deliveries are lost. Fix the cause, then watch them go out:
 $ bridge status --watch
 `},
 		{"late after a worker was killed", func(b *testBundle) {
@@ -362,9 +364,11 @@ $ bridge status --watch
 			b.run() // in another worker
 			b.claim()
 			b.minutes(3, idle, nothing)
-		}, `late crm 1
-the queue has probably lost messages for crm: 1 delivery is waiting, the oldest since 00:00:00
-No deliveries are lost. Each will be queued again when its queue lease expires. To watch them go out:
+		}, `late crm crm-lane 1
+the workers of the lane crm-lane aren't getting any messages: 1 delivery is waiting, the oldest since 00:00:00
+The relay writes to the queue "waybill-crm-lane".
+Compare that name, the server, and the Redis database, River schema or RabbitMQ virtual host with the workers' settings. Your own consumer also needs Waybill's handler and a free slot.
+No deliveries are lost. Fix the cause, then watch them go out:
 $ bridge status --watch
 `},
 		{"late with short runs", func(b *testBundle) {

@@ -20,7 +20,8 @@ const Failing Kind = "failing"
 var failingKind = definition{
 	Kind:          Failing,
 	RetriesFailed: true,
-	Meaning: "Most of a receiver's attempts have been failing for 2 minutes, or one delivery has been failing for 10 " +
+	Meaning: "Most of a receiver's attempts, or all those of an Outbox's route or task type, have been failing for " +
+		"2 minutes, or one delivery has been failing for 10 " +
 		"minutes. For webhooks, several endpoints are failing and none has succeeded for 15 minutes. It also " +
 		"covers a destination that has been unavailable for 2 minutes, and a worker that fails while others succeed.",
 	Reads:   suspectWorkers,
@@ -170,17 +171,20 @@ func silentEndpoints(s *read.State, open []*read.Receiver) (found []Finding) {
 	return found
 }
 
-// refusals finds receivers that refuse single deliveries again and again. Their other deliveries arrive.
+// refusals finds receivers that refuse single deliveries or a whole route again and again. Their other deliveries arrive.
 func refusals(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, r := range open {
-		if !s.IsOlder(r.FailingSince, read.PersistentAfter) || r.EndpointsFail {
+		since, reason := r.FailingSince, r.LastError
+		what := keepFailing(r.Failing(), r) + ", the oldest since "
+		if route := r.DeadRoute; route != nil {
+			since, reason, what = route.Since, route.Error, route.Name+" keep failing, the oldest since "
+		} else if !s.IsOlder(since, read.PersistentAfter) || r.EndpointsFail {
 			continue
 		}
 		list := command.List(waybill.Pending, r.Key)
 		found = append(found, causeOf(r, Finding{
-			Kind: Failing, Since: r.FailingSince, Deliveries: r.Failing(), RetryNow: true,
-			What:    keepFailing(r.Failing(), r) + ", the oldest since " + s.Clock(r.FailingSince),
-			Details: []string{phrase.Brief(r.LastError)},
+			Kind: Failing, Since: since, Deliveries: r.Failing(), RetryNow: true,
+			What: what + s.Clock(since), Details: []string{phrase.Brief(reason)},
 			Remedy: Remedy{
 				Advice:  "See what is failing with `" + list + "`. " + retryWithoutBackoff,
 				Command: command.RetryNow(r.Key),

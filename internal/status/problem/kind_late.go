@@ -1,10 +1,8 @@
 package problem
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -21,8 +19,9 @@ var lateKind = definition{
 	Kind: Late,
 	Meaning: "Deliveries are overdue. They have waited for 5 minutes in a backlog that will take " +
 		"at least 30 more minutes to clear, or for " +
-		"2 minutes in a queue that has lost them, or they have made no progress for 10 minutes. Any other " +
+		"2 minutes for messages that don't reach the workers, or they have made no progress for 10 minutes. Any other " +
 		"unexplained delay is reported here too.",
+	Reads:   links,
 	Buttons: showDeliveries,
 }
 
@@ -90,16 +89,9 @@ func causeOn(s *read.State, row store.Delivery) string {
 func missingStep(s *read.State, r *read.Receiver) (waybill.Status, string) {
 	slots, busy := s.Slots(r.Lane)
 	waitsForSlot := slots > 0 && (busy >= slots || !s.HasWorked(r.Lane, read.RestartTime))
-	if waitsForSlot || r.BacklogMoves || waitsInEmptyQueue(s, r, read.GraceTime) { // lostMessages reports the last
-		return "", ""
-	}
-	queueStalls := r.Flow == nil || hasMessageOlderThan(s, r, read.GraceTime)
-	hasOtherWait := r.Retrying > 0 || r.IsLimited() || (r.Queued > 0 && !queueStalls)
+	waitsInQueue := r.Queued > 0 && (r.Flow != nil || s.IsOlder(r.SentSince, read.RestartTime))
+	hasOtherWait := waitsForSlot || waitsInQueue || r.BacklogMoves || r.Retrying > 0 || r.IsLimited()
 	switch {
-	case queueStalls && s.IsOlder(r.QueuedSince, read.PersistentAfter):
-		return waybill.Queued, cmp.Or(queueError(s, r.Lane),
-			"No worker is picking them up. Either the queue is paused or is losing messages, "+
-				"or the workers can't use the queue or the deliveries' rows.")
 	case hasOtherWait || !s.IsOlder(r.PendingSince, read.PersistentAfter):
 		return "", ""
 	case s.WaitsFor(r, read.RestartTime):
@@ -110,43 +102,15 @@ func missingStep(s *read.State, r *read.Receiver) (waybill.Status, string) {
 		"or the workers can't run them."
 }
 
-// messageTime is how long a message may take from its claim to its take, if no other message is ahead of it.
-const messageTime = 15 * time.Second
-
-// lostMessages finds deliveries that wait for the end of their queue lease. The cause is
-// one queue, so they are one problem.
-func lostMessages(s *read.State, open []*read.Receiver) []Finding {
-	waiting := read.Where(open, func(r *read.Receiver) bool {
-		return waitsInEmptyQueue(s, r, read.GraceTime) && hasMessageOlderThan(s, r, messageTime)
-	})
-	if len(waiting) == 0 {
-		return nil
-	}
-	keys := read.KeysOf(waiting)
-	since, deliveries, wait := wait(s, waiting...)
-	return []Finding{{
-		Kind: Late, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries,
-		What: fmt.Sprintf("the queue has probably lost messages for %s: %s", phrase.Receivers(keys), wait),
-		Remedy: Remedy{
-			Advice:  "No deliveries are lost. Each will be queued again when its queue lease expires. To watch them go out:",
-			Command: command.WatchStatus,
-		},
-	}}
-}
-
-// hasMessageOlderThan uses the time of the claim. After a pause, or with order or limits, an old delivery can be new
-// in the queue.
-func hasMessageOlderThan(s *read.State, r *read.Receiver, length time.Duration) bool {
-	return slices.ContainsFunc(r.QueuedRows, func(row store.Delivery) bool { return s.QueuedFor(row) >= length })
-}
-
 // late finds deliveries that wait too long although everything runs. The receivers of a
 // lane share its slots, so they are one problem.
 func late(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, lane := range s.Lanes {
 		receivers := read.Where(open, func(r *read.Receiver) bool {
-			wasLimited := r.Flow != nil && waitsInEmptyQueue(s, r, read.LateAfter) // its messages are new, not lost
-			return r.Lane == lane.Name && s.WaitsFor(r, read.LateAfter) && !willBeDone(r) && !r.IsLimited() && !wasLimited
+			wasLimited := r.Flow != nil && r.IsAllQueued() && !hasOldMessage(s, r)
+			isIgnored := links.In(s)[lane.Name].silent && s.IsOlder(r.SentSince, read.GraceTime)
+			isExcused := (willBeDone(r) || r.IsLimited() || wasLimited) && !isIgnored
+			return r.Lane == lane.Name && s.WaitsFor(r, read.LateAfter) && !isExcused
 		})
 		if len(receivers) > 0 && s.HasWorked(lane.Name, read.GraceTime) {
 			found = append(found, lateLane(s, lane.Name, receivers))
@@ -178,6 +142,10 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 	}
 	if busy >= slots || hasShare {
 		remedy.Advice = "Run `" + command.SizeLive(lane) + "` to see how many slots you need. " + remedy.Advice
+	}
+	if l := links.In(s)[lane]; l.silent && busy == 0 && keys[0] != stored.RabbitMQOutbox {
+		remedy = Remedy{Command: command.Processes, Advice: "Your consumer may be busy with your own jobs. If it isn't, check " +
+			"that it still reads the queue " + l.queue + ", and look for errors in its log. To list the workers:"}
 	}
 	since, deliveries, wait := wait(s, receivers...)
 	return Finding{

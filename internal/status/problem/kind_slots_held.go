@@ -25,7 +25,7 @@ var slotsHeldKind = definition{
 	Reporters: []reporter{crowdingOut},
 	Unless:    slotsAreReported,
 	Effect:    NamesState,
-	Remedy:    always("Workers keep one slot free for other receivers. To see the slow runs:", command.Running),
+	Remedy:    always("To see the slow runs:", command.Running),
 	Buttons:   showDeliveries,
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/share"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -16,7 +17,7 @@ import (
 // A receiver whose destination hangs has two problems: its own deliveries fail, and its runs hold the slots that others
 // need. The operator often can't repair the destination, but can always free the slots, so the status reports both.
 
-// crowding is the harm that a failing receiver does to others.
+// crowding is the harm that a hanging receiver does to others.
 type crowding struct {
 	delayed []string      // receivers
 	longest time.Duration // of their waits
@@ -24,10 +25,10 @@ type crowding struct {
 	limit   int           // the concurrency that leaves them enough slots
 }
 
-// crowdings has the failing receivers that delay others, by key.
+// crowdings has the hanging receivers that delay others, by key.
 var crowdings = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (map[string]crowding, error) {
 	found, waits := map[string]crowding{}, map[string]time.Duration{}
-	hangers := read.Where(s.Receivers, func(r *read.Receiver) bool { return failsSlowly(s, r) })
+	hangers := read.Where(s.Receivers, func(r *read.Receiver) bool { return hangs(s, r) })
 	for _, r := range hangers {
 		limit := limitForHanger(s, r, hangers)
 		if limit == 0 {
@@ -57,21 +58,43 @@ var crowdings = read.NewFact(func(ctx context.Context, st store.Store, s *read.S
 	return found, nil
 })
 
-// failsSlowly reports whether a receiver has long runs, and most of its runs have been failing for a while.
-func failsSlowly(s *read.State, r *read.Receiver) bool {
+// hangs reports whether a receiver has had long runs for a while that mostly fail, or that don't end while work waits.
+func hangs(s *read.State, r *read.Receiver) bool {
 	held := heldSlots(r)
-	if held == 0 || r.IsPausedByOperator() {
+	isLong := hasLongRun(s, r) || timesOut(s, r, held) || r.Outage.Took >= share.LongRun
+	if held == 0 || !isLong || r.IsPausedByOperator() {
 		return false
 	}
-	if s.IsOlder(r.Outage.DownSince, read.GraceTime) { // the tallies don't count these runs
-		return hasLongRun(s, r)
+	failsSince := r.Outage.DownSince // the tallies don't count these runs
+	if k := streakOf(s, r); k.failed >= few && s.Age(k.last) < read.LateAfter {
+		failsSince = clock.EarliestSet(failsSince, k.since)
 	}
-	k := streakOf(s, r)
-	fails := k.failed >= few && s.Age(k.since) >= read.GraceTime && s.Age(k.last) < read.LateAfter
-	return fails && (hasLongRun(s, r) || timesOut(s, r, held))
+	if !s.Owes(r, read.GraceTime) { // deliveries that expire or fail for good are never old
+		return s.IsOlder(failsSince, read.GraceTime)
+	}
+	// Waybill's workers keep slots free, but a program's own consumer doesn't.
+	slots, busy := s.Slots(r.Lane)
+	shutsOut := busy >= slots && slices.ContainsFunc(s.Receivers, func(other *read.Receiver) bool {
+		return heldSlots(other) == 0 && shareWorker(s, r, other) && waitForSlot(s, other) >= time.Minute
+	})
+	nothingSucceeds := s.Outcomes(r, read.GraceTime).Succeeded == 0
+	return s.IsOlder(failsSince, time.Minute) || (nothingSucceeds && (shutsOut || isSlow(s, r)))
 }
 
-// limitForHanger divides a third of the slots among the failing receivers that share them. It returns 0 unless those hold
+// waitForSlot returns how long a delivery has been waiting now. With order or limits, only its time in the queue is
+// certainly a wait for a slot.
+func waitForSlot(s *read.State, r *read.Receiver) time.Duration {
+	since := r.WaitsSince
+	if r.Flow != nil && read.HasRules(r.Flow) {
+		since = r.SentSince
+	}
+	if since.IsZero() || r.IsPaused() {
+		return 0
+	}
+	return s.Age(since)
+}
+
+// limitForHanger divides a third of the slots among the hanging receivers that share them. It returns 0 unless those hold
 // at least half, and the limit would free some.
 func limitForHanger(s *read.State, r *read.Receiver, hangers []*read.Receiver) int {
 	hangers = read.Where(hangers, func(other *read.Receiver) bool { return shareWorker(s, r, other) })
@@ -98,10 +121,8 @@ func shareWorker(s *read.State, a, b *read.Receiver) bool {
 // waiting right now.
 func longestWaitForSlot(ctx context.Context, st store.Store, s *read.State, r *read.Receiver) (longest time.Duration, err error) {
 	const most = 100
-	hasRules := r.Flow != nil && read.HasRules(r.Flow) // then only the time in the queue is certainly a wait for a slot
-	if !hasRules && s.WaitsFor(r, 0) {
-		longest = s.Age(r.WaitsSince)
-	}
+	hasRules := r.Flow != nil && read.HasRules(r.Flow)
+	longest = waitForSlot(s, r)
 	runs := min(read.Attempts(s.Outcomes(r, read.LateAfter)), most)
 	if runs == 0 {
 		return longest, nil
@@ -130,7 +151,7 @@ func crowdingOut(s *read.State) (found []Finding) {
 		slots, _ := s.Slots(r.Lane)
 		found = append(found, about(r, Finding{
 			Kind: SlotsHeld, Deliveries: max(1, c.waiting),
-			What:    fmt.Sprintf("failing runs of %s are occupying %d of %d worker slots", r.Name, heldSlots(r), slots),
+			What:    fmt.Sprintf("long runs of %s are occupying %d of %d worker slots", r.Name, heldSlots(r), slots),
 			Details: []string{c.text()}, Remedy: c.remedy(r),
 		}))
 	}

@@ -127,11 +127,15 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	if s.Database.Standby {
 		standby = "You are connected to a standby. Relays and workers need the primary, whose status may be different."
 	}
+	program := ""
+	if len(s.Registry.Receivers("")) == 0 && !l.ofOutbox {
+		program = "The command below needs your receivers file or, for receivers in Go, your own program that calls cli.Main."
+	}
 	since, deliveries, wait := wait(s, waiting...)
 	return Finding{
 		Kind: l.kind, Receivers: keys, Explains: keys, Lane: single(lanes), Since: since, Deliveries: deliveries,
 		What:    what + ": " + wait,
-		Details: []string{last, standby, queueError(s, lanes...)},
+		Details: []string{last, standby, queueError(s, lanes...), program},
 		Remedy:  remedy, Otherwise: otherwise,
 	}
 }

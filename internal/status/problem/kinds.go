@@ -55,6 +55,6 @@ var kinds = []*definition{
 var explainers = []func(s *read.State, open []*read.Receiver) []Finding{
 	noStandby, writesRefused, queueDown, sharedNames, absentSubscribers, unserved, quarantined, crashing, oldRelays, hanging,
 	shortOfConnections, brokenWorkers, unavailable, slotsHeld, silentEndpoints, failing,
-	throttled, sharedLanes, lostRuns, isolated, stuck, lostMessages, late, refusals,
+	throttled, sharedLanes, lostRuns, isolated, missingMessages, stuck, late, refusals,
 	limited, quiet, overdue,
 }

@@ -24,8 +24,10 @@ func (v Verdict) Outlook(s *read.State, r *read.Receiver) Outlook {
 		State:  stateOf(r, cause),
 		Claims: s.Unserved(r.Key, read.Relay) == "" && cause.Kind.Effect() != StopsClaims,
 	}
-	stalled := slices.ContainsFunc(v.Findings, func(f Finding) bool { return f.Stalled && f.Receiver() == r.Key })
-	if stalled || o.State != "" || s.Unserved(r.Key, read.Worker) != "" || waitsInEmptyQueue(s, r, read.RestartTime) {
+	stalled := slices.ContainsFunc(v.Findings, func(f Finding) bool { return f.Stalled && slices.Contains(f.Receivers, r.Key) })
+	_, busy := s.Slots(r.Lane)
+	isIgnored := busy == 0 && r.IsAllQueued() && s.WaitsFor(r, read.RestartTime)
+	if stalled || isIgnored || o.State != "" || s.Unserved(r.Key, read.Worker) != "" {
 		return o
 	}
 	if r.DoneIn == 0 && r.Waiting+heldSlots(r) > 0 { // their time is unknown

@@ -52,17 +52,6 @@ func hasLongRun(s *read.State, r *read.Receiver) bool {
 	return s.IsOlder(r.RunningSince, share.LongRun)
 }
 
-// waitsInEmptyQueue reports whether deliveries have been due for a time and are all queued, although the queue is
-// empty or all workers are idle. Their messages are either lost or new.
-func waitsInEmptyQueue(s *read.State, r *read.Receiver, length time.Duration) bool {
-	_, busy := s.Slots(r.Lane)
-	empty := busy == 0
-	if depth := s.Queues[r.Lane].Depth; depth != nil && depth.Ready != nil {
-		empty = *depth.Ready == 0
-	}
-	return empty && r.IsAllQueued() && s.WaitsFor(r, length)
-}
-
 // queueError returns why the queue does not answer, because a relay or worker then ends when
 // it starts.
 func queueError(s *read.State, lanes ...string) string {

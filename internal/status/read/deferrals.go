@@ -18,6 +18,7 @@ type Outage struct {
 	Since     time.Time
 	DownSince time.Time // nothing has succeeded since this failure; zero if the last run has succeeded
 	Error     string
+	Took      time.Duration // the length of the run that returned Error
 }
 
 // Failing is Retrying without the deliveries that are snoozed or wait for an unavailable destination.
@@ -113,7 +114,8 @@ func (s *State) readOutage(ctx context.Context, st store.Store, r *Receiver) err
 	// Woken deliveries keep their mark until they have run, so marks alone don't mean that the outage continues.
 	allAreProbing := d.Running == d.Unavailable && s.Age(last.EndedAt) < RestartTime
 	if d.Parked > 0 || !recent.DownSince.IsZero() || allAreProbing {
-		r.Outage = Outage{clock.EarliestSet(d.UnavailableSince, recent.DownSince), recent.DownSince, last.Error}
+		since := clock.EarliestSet(d.UnavailableSince, recent.DownSince)
+		r.Outage = Outage{since, recent.DownSince, last.Error, last.EndedAt.Sub(last.TakenAt)}
 	}
 	return nil
 }

@@ -35,9 +35,14 @@ type Details struct {
 	// Newest are the attempts of the last hour, newest first and at most 100.
 	Newest []store.Attempt
 
-	// These are known once the receiver has owed a delivery for PersistentAfter.
-	QueuedRows   []store.Delivery // after GraceTime already, if all waiting deliveries are queued
-	BacklogMoves bool             // its lane works, and not on much newer deliveries
+	DeadRoute *DeadRoute // of an Outbox
+
+	// QueuedRows have been due for GraceTime. While a backlog has runs, they are only read after PersistentAfter.
+	QueuedRows []store.Delivery
+	SentSince  time.Time // their oldest claim, which stays the same when a relay sends a message again
+
+	// BacklogMoves reports that its lane works, and not on much newer deliveries. It is known after PersistentAfter.
+	BacklogMoves bool
 
 	// OverdueKeys have a pending or queued delivery that is overdue. They are read only if there are paused keys or
 	// DownEndpoints.
@@ -55,6 +60,7 @@ func (s *State) readDetails(ctx context.Context, st store.Store) error {
 		s.warnOfStops(r)
 		for _, step := range []func(context.Context, store.Store, *Receiver) error{
 			s.readDeferrals, s.readFailingSince, s.readEndpoints, s.readNewest, s.readProgress, s.readOverdueKeys,
+			s.readDeadRoute,
 		} {
 			if err := step(ctx, st, r); err != nil {
 				return err
@@ -194,13 +200,29 @@ func (s *State) readNewest(ctx context.Context, st store.Store, r *Receiver) (er
 
 func (s *State) readProgress(ctx context.Context, st store.Store, r *Receiver) (err error) {
 	persistent := s.Owes(r, PersistentAfter)
-	if (persistent && r.Queued > 0) || (r.IsAllQueued() && s.WaitsFor(r, GraceTime)) {
-		r.QueuedRows, err = st.Deliveries(ctx, store.Filter{Receiver: r.Key, Status: waybill.Queued, Limit: PageSize})
+	if s.IsOlder(r.QueuedSince, GraceTime) && (persistent || r.IsAllQueued() || !slices.ContainsFunc(r.Runs, s.HoldsSlot)) {
+		err = s.readQueued(ctx, st, r)
 	}
 	if err != nil || !persistent {
 		return err
 	}
 	r.BacklogMoves, err = s.backlogMoves(ctx, st, r)
+	return err
+}
+
+func (s *State) readQueued(ctx context.Context, st store.Store, r *Receiver) (err error) {
+	filter := store.Filter{Receiver: r.Key, DueBefore: s.At.Add(time.Second - GraceTime)}
+	if r.QueuedRows, err = rowsWith(ctx, st, filter, waybill.Queued); len(r.QueuedRows) == 0 {
+		return err
+	}
+	var ids []int64
+	for _, row := range r.QueuedRows {
+		ids = append(ids, row.ID)
+	}
+	rows, err := st.Lookup(ctx, ids)
+	for _, row := range rows {
+		r.SentSince = clock.EarliestSet(r.SentSince, row.ClaimedAt)
+	}
 	return err
 }
 

@@ -1,0 +1,122 @@
+package ops_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// routeBundle writes the rows of an Outbox, whose route or task type "good" always works.
+type routeBundle struct {
+	storeBundle
+	key string
+}
+
+var unroutable = store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "no queue takes the message"}
+
+func outboxRegistry(key string) *waybill.Registry {
+	reg := waybill.NewRegistry()
+	reg.Add(waybill.Receiver{Key: key, Event: key, Run: endsAfter(0, nil)})
+	return reg
+}
+
+func (b *routeBundle) record(route string, n int) {
+	headers := map[string]string{
+		stored.ExchangeHeader: "shop", stored.RoutingKeyHeader: route, stored.AsynqHeader: fmt.Sprintf(`{"type":%q}`, route),
+	}
+	var events []any
+	for range n {
+		events = append(events, waybill.Event{Name: b.key, Headers: headers, Payload: []byte(`{}`)})
+	}
+	_, err := b.FireAll(b.Context(), events...)
+	b.must(err)
+	bubble.Tick()
+}
+
+func (b *routeBundle) publish(route string, n int, ack store.Ack) {
+	b.record(route, n)
+	b.end(b.key, ack)
+}
+
+// rounds calls each every 20 seconds, and returns the problems at the end.
+func (b *routeBundle) rounds(n int, each func()) (problems string) {
+	for range n {
+		each()
+		b.publish("good", 10, succeeded)
+		time.Sleep(20 * time.Second)
+	}
+	report, err := ops.Status(b.Context(), b.Store, nil)
+	b.must(err)
+	for _, p := range report.Problems {
+		problems += p.Kind + ": " + p.Text + "\n"
+	}
+	return problems
+}
+
+func TestDeadRouteBesideHealthyOnes(t *testing.T) {
+	t.Parallel()
+	for key, name := range map[string]string{
+		stored.RabbitMQOutbox:         `messages to exchange "shop" with key "invoice"`,
+		stored.AsynqOutbox("default"): `tasks of type "invoice"`,
+	} {
+		t.Run(key, func(t *testing.T) {
+			stores.Each(t, func(t *testing.T, db *stores.Database) {
+				b := &routeBundle{storeBundle{T: t, Store: db.Open(outboxRegistry(key))}, key}
+				fails := func() { b.publish("invoice", 1, unroutable) }
+				b.publish("invoice", 1, succeeded)
+				lacks(t, b.rounds(5, fails), "failing")
+				contains(t, b.rounds(1, fails), "failing: "+name, unroutable.Error)
+				contains(t, b.rounds(7, func() {}), "failing: "+name)
+				lacks(t, b.rounds(1, func() { b.publish("invoice", 1, succeeded) }), "failing")
+				lacks(t, b.rounds(7, func() {}), "failing")
+			})
+		})
+	}
+}
+
+func TestRoutesThatAreNotDead(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]func(b *routeBundle){
+		"one bad message": func(b *routeBundle) { b.publish("invoice", 1, unroutable) },
+		"one bad message on each route": func(b *routeBundle) {
+			for i := range 6 {
+				b.publish(fmt.Sprint("route", i), 1, unroutable)
+			}
+		},
+		"bad messages on a working route": func(b *routeBundle) { b.publish("good", 6, unroutable) },
+		"bad messages in an earlier burst": func(b *routeBundle) {
+			for range 6 {
+				b.publish("invoice", 3, succeeded)
+				b.publish("invoice", 1, unroutable)
+			}
+			b.publish("good", 1000, succeeded)
+		},
+		"snoozes": func(b *routeBundle) {
+			b.publish("invoice", 6, store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "not yet", Deferred: true})
+		},
+		"a short outage after a long wait": func(b *routeBundle) {
+			b.record("invoice", 6)
+			time.Sleep(3 * time.Minute)
+			brief := unroutable
+			brief.Wait = time.Minute
+			b.end(b.key, brief)
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			key := stored.RabbitMQOutbox
+			b := &routeBundle{storeBundle{T: t, Store: sqlitetest.Memory(t, outboxRegistry(key))}, key}
+			before(b)
+			for range 4 {
+				lacks(t, b.rounds(2, func() {}), "failing")
+			}
+		})
+	}
+}
