@@ -32,7 +32,8 @@ func (a *app) declare(runs runsLane) error {
 	return a.registry.Err()
 }
 
-const errNoReceivers = usageError("no receivers are declared: set --receivers or WAYBILL_RECEIVERS to a file")
+const errNoReceivers = usageError("no receivers are declared: set --receivers or WAYBILL_RECEIVERS to a file; " +
+	"if your receivers are Go functions, run this command with your own program that calls cli.Main (see docs/backends/consumer.md)")
 
 // declareSome is declare for commands that need at least one receiver.
 func (a *app) declareSome(runs runsLane) error {

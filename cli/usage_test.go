@@ -38,6 +38,8 @@ func TestWrongUsage(t *testing.T) {
 			{&bare, "status", "there is no store: set --store or WAYBILL_STORE to postgres://"},
 			{&bare, "migrate", "there is no store"},
 			{&bare, "relay", "no receivers are declared: set --receivers or WAYBILL_RECEIVERS"},
+			{&bare, "relay --lane mail", "your own program that calls cli.Main"},
+			{&bare, "worker", "your own program that calls cli.Main"},
 			{&bare, "run", "no receivers are declared"},
 			{&bare, "fire a --payload 1", "no receivers are declared"},
 			{b, "relay --limit 5", "--limit needs --once"},

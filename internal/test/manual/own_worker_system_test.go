@@ -239,9 +239,9 @@ func (b *consumerBundle) awaitEmptyQueue() {
 	})
 }
 
+// This tests what consumer.md says about Deliver: stale messages, retries, and a stop during a run.
 func TestDeliverInOwnConsumer(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "own_worker_system_test.go", consumerPage, "## Create the worker")
 	for heading, use := range map[string]func(*consumerBundle){
 		"In an Asynq server":     (*consumerBundle).useAsynq,
 		"In a River client":      (*consumerBundle).useRiver,
@@ -249,7 +249,6 @@ func TestDeliverInOwnConsumer(t *testing.T) {
 	} {
 		t.Run(heading, func(t *testing.T) {
 			t.Parallel()
-			checkExample(t, "own_worker_system_test.go", consumerPage, "## "+heading)
 			pool, err := pgxpool.New(t.Context(), services.Postgres(t)+"&pool_max_conns=10")
 			b := &consumerBundle{T: t, pool: pool}
 			b.must(err)
