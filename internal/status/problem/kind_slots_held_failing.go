@@ -105,7 +105,8 @@ func limitForHanger(s *read.State, r *read.Receiver, hangers []*read.Receiver) i
 	slots, _ := s.Slots(r.Lane)
 	limit := max(1, slots/3/max(1, len(hangers)))
 	isSet := r.Flow != nil && r.Flow.Rules.Limit.Concurrency > 0 && r.Flow.Rules.Limit.Concurrency <= limit
-	if 2*held < int64(slots) || heldSlots(r) <= int64(limit) || isSet {
+	holdsFew := 2*held < int64(slots) || heldSlots(r) <= int64(limit)
+	if isSet || (holdsFew && !r.IsPausedFor(store.SlotsHeld)) { // it takes the slots back after that short pause
 		return 0
 	}
 	return limit
