@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -124,4 +125,18 @@ func TestWorkersWithOtherWorkAreNotBlamed(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOutboxQueueThatNoServerReads(t *testing.T) {
+	t.Parallel()
+	statusTest(t, func(b *testBundle) {
+		keys, lanes := []string{stored.AsynqOutbox("low")}, []string{"asynq-low"}
+		_, err := b.outboxOf(keys[0], lanes[0]).Claim(b.Context(), store.ClaimRequest{Relay: "r", Receivers: keys, Limit: 1, Lease: time.Hour})
+		equal(b, "error", err, nil)
+		b.minutes(2, []store.Process{
+			{ID: "host:1:aa", Kind: "relay", Lanes: lanes, Receivers: keys, Queue: &store.QueueState{Receivers: keys}},
+			{ID: "host:1:bb", Kind: "worker", Lanes: lanes, Receivers: keys, Slots: 10},
+		}, func() {})
+		contains(b.T, b.problems(), getNothing, `the queue "low".`, "Config.Queues")
+	})
 }

@@ -97,6 +97,9 @@ func missingMessages(s *read.State, open []*read.Receiver) (found []Finding) {
 			some, check = "any", "Compare that name, the server, and the Redis database, River schema or RabbitMQ virtual host "+
 				"with the workers' settings. Your own consumer also needs Waybill's handler and a free slot."
 		}
+		if getsNothing && lane.AsynqQueue != "" {
+			check = "Check that your Asynq server lists it in Config.Queues, uses the same Redis database, and has a free slot."
+		}
 		keys := read.KeysOf(waiting)
 		since, deliveries, wait := wait(s, waiting...)
 		found = append(found, Finding{

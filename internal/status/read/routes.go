@@ -71,7 +71,9 @@ func (s *State) readDeadRoute(ctx context.Context, st store.Store, r *Receiver) 
 }
 
 // pageByRoute returns the newest deliveries that match, newest first. Others can exist below the id unread.
-func pageByRoute(ctx context.Context, st store.Store, filter store.Filter) (byRoute map[string][]store.Delivery, unread int64, err error) {
+func pageByRoute(
+	ctx context.Context, st store.Store, filter store.Filter,
+) (byRoute map[string][]store.Delivery, unread int64, err error) {
 	filter.Limit = PageSize
 	rows, err := st.Deliveries(ctx, filter)
 	if err == nil {
