@@ -200,7 +200,8 @@ func (s *State) readNewest(ctx context.Context, st store.Store, r *Receiver) (er
 
 func (s *State) readProgress(ctx context.Context, st store.Store, r *Receiver) (err error) {
 	persistent := s.Owes(r, PersistentAfter)
-	if s.IsOlder(r.QueuedSince, GraceTime) && (persistent || r.IsAllQueued() || !slices.ContainsFunc(r.Runs, s.HoldsSlot)) {
+	mayBeStuck := persistent || r.IsAllQueued() || !slices.ContainsFunc(r.Runs, s.HoldsSlot)
+	if mayBeStuck && s.IsOlder(r.QueuedSince, GraceTime) && s.Unserved(r.Key, Worker) == "" {
 		err = s.readQueued(ctx, st, r)
 	}
 	if err != nil || !persistent {
