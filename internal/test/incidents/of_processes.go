@@ -160,8 +160,8 @@ var _ = register([]Incident{{
 	Kind: problem.Late, Cause: "lost messages",
 	begin: fireAgo(3*time.Minute, func(s *Shop) { s.claim(2) }), repair: after(queueLease),
 	Advice: []Advice{
-		{Command: "status --watch", Shows: "lost messages"},
-		{From: showFirst, Command: "status", Shows: "lost messages"},
+		{Command: "status --watch", Shows: "getting any messages"},
+		{From: showFirst, Command: "status", Shows: "getting any messages"},
 	},
 }, {
 	Kind: problem.Late, Cause: "no worker takes messages",
@@ -170,7 +170,7 @@ var _ = register([]Incident{{
 		s.worker.Running = 1
 	}),
 	repair: redeploy,
-	Advice: []Advice{{Command: "list --status queued", Shows: "NAME"}},
+	Advice: []Advice{{Command: "status --watch", Shows: "getting any messages"}},
 }, {
 	Kind: problem.LeaseTooShort, Cause: "stale messages",
 	begin: func(s *Shop) {
