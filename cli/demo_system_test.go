@@ -87,6 +87,12 @@ func TestDemoDashboard(t *testing.T) {
 	if len(files) != 1 {
 		t.Fatalf("the temporary folder has the stores %v", files)
 	}
+	for _, lane := range []string{"campaigns", "default", "mail", "partners"} {
+		out := b.succeeds("size", "--store", "sqlite:"+files[0], "--live", "--lane", lane).out
+		if strings.Contains(out, "history lacks") || (lane == "campaigns" && !strings.HasPrefix(out, "Run ")) {
+			t.Errorf("the planner's answer for the lane %s is:\n%s", lane, out)
+		}
+	}
 	for _, receiver := range []string{"ledger.post", "invoice.create"} {
 		b.succeeds("retry", "--store", "sqlite:"+files[0], "--receiver", receiver)
 	}

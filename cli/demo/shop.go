@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -16,14 +17,16 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/batch"
-	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/worker"
 )
 
 const (
-	shopKeep = 3 * time.Hour // of settled events, so that the file stops growing
+	shopKeep = 24 * time.Hour // of finished events: the planner needs a day, and then the file stops growing
 	// maxOwed stops the traffic, because a forgotten pause would otherwise fill the disk.
 	maxOwed = 20_000
 )
@@ -62,7 +65,7 @@ func (s *shop) run(ctx context.Context) error {
 	}
 	started := time.Now()
 	if err := s.writeHistory(ctx, started); err != nil {
-		return err
+		return fmt.Errorf("write the history of the shop: %w", err)
 	}
 	if _, err := s.store.FireAll(ctx, firstEvents(started)...); err != nil {
 		return err
@@ -76,10 +79,22 @@ func (s *shop) run(ctx context.Context) error {
 		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return bridge.Run(ctx, s.store, s.queue, bridge.Options{Slots: slots, Logger: s.Logger}) })
+	group.Go(func() error { return s.serve(ctx, slots, waybill.DefaultLane, "mail", "partners") })
+	group.Go(func() error { return s.serve(ctx, campaignSlots, "campaigns") })
 	group.Go(func() error { return s.outbox.Run(ctx) })
 	group.Go(func() error { return s.trade(ctx, started) })
 	return group.Wait()
+}
+
+// serve runs one worker for some lanes, and their relays.
+func (s *shop) serve(ctx context.Context, slots int, lanes ...string) error {
+	process := launch.Process{Store: s.store, Queue: s.queue, Relayed: lanes, Worked: lanes, Queued: lanes, Logger: s.Logger}
+	relays, err := process.NewRelays(relay.Config{})
+	w, workerErr := worker.New(worker.Config{Store: s.store, Backend: s.queue, Lanes: lanes, Slots: slots, Logger: s.Logger})
+	if err := cmp.Or(err, workerErr); err != nil {
+		return err
+	}
+	return relays.Run(ctx, w.Run)
 }
 
 // openRedis starts a Redis inside this process. Workers poll it rarely, because its scripts are slow.
@@ -120,7 +135,7 @@ func (s *shop) startAsynq() error {
 
 // trade fires the events of one order after the other, until ctx ends.
 func (s *shop) trade(ctx context.Context, started time.Time) error {
-	nextImport := started.Add(importEvery - firstImportAge)
+	nextImport, nextCampaign := started.Add(importEvery-firstImportAge), started.Add(campaignEvery/2)
 	for number := firstOrder; ; number++ {
 		wait := untilNextOrder(time.Now())
 		if !clock.Sleep(ctx, wait) {
@@ -141,7 +156,11 @@ func (s *shop) trade(ctx context.Context, started time.Time) error {
 			}
 			nextImport = now.Add(importEvery)
 		}
-		if err := s.record(ctx, orderEvents(number, now), orderTask(number)); err != nil {
+		events := orderEvents(number, now)
+		if now.After(nextCampaign) {
+			events, nextCampaign = append(events, campaignEvents()...), now.Add(campaignEvery)
+		}
+		if err := s.record(ctx, events, orderTask(number)); err != nil {
 			return err
 		}
 	}

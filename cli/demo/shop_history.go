@@ -9,97 +9,128 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
-const historyLength = 7 * 24 * time.Hour
+// historyLength is short because each past run needs a row, and those delay the start.
+const historyLength = 3 * time.Hour
 
-// past describes the made-up history of a receiver.
+// past is the shop's made-up history. Its counts come from its runs, because the planner checks one against the other.
 type past struct {
-	receiver string
-	perOrder float64 // deliveries
-	busy     float64 // share of the attempts that need a retry
-	failing  float64 // share of the deliveries that fail for good
-	delay    time.Duration
-	outages  []pastOutage
+	now        time.Time
+	deliveries int
+	runs       []pastRun
+	tally      map[pastMinute]*store.Tally
 }
 
-type pastOutage struct{ age, length time.Duration }
+type pastRun struct {
+	ended  time.Time
+	values string // for insertRuns
+}
 
-// writeHistory fills table tally for the week before now, so that the charts are not empty.
+type pastMinute struct {
+	micros   int64
+	receiver string
+}
+
+const (
+	insertRuns = `INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_digest, outcome, error,
+		attempts, starts, max_attempts, claimed_by, due_at, enqueued_at, taken_at, ended_at)
+	SELECT column1, column1, column2, column3, x'', iif(column4, 'retry', 'succeeded'), iif(column4, '` + mailBusy + `', ''),
+		column5, column5, 20, 'shop', column6, column7, column7, column8 FROM (VALUES %s);`
+	insertEvents = `INSERT INTO waybill_event (id, uid, name, version, recorded_at)
+	SELECT event_id, event_id, CASE receiver %s END, 1, due_at FROM waybill_history WHERE attempts = 1;
+	INSERT INTO sqlite_sequence SELECT 'waybill_delivery', max(id) FROM waybill_event;`
+	// A row without a receiver marks a minute in which the backlog was sampled.
+	insertTally = `INSERT INTO waybill_tally (minute, receiver, succeeded, retried, owed) VALUES %s;
+	INSERT INTO waybill_tally (minute, receiver, bytes)
+	SELECT DISTINCT minute, '', (SELECT page_count * page_size FROM pragma_page_count, pragma_page_size) FROM waybill_tally;`
+)
+
+// writeHistory fills the empty store, so that the charts and the planner have something to show.
 func (s *shop) writeHistory(ctx context.Context, now time.Time) error {
-	pasts := []past{
-		{receiver: stockReserve, perOrder: 1},
-		{receiver: ledgerPost, perOrder: 1},
-		{receiver: invoiceCreate, perOrder: 1, failing: 0.002, outages: []pastOutage{{110 * time.Hour, 2 * time.Hour}}},
-		{receiver: mailReceipt, perOrder: 1, busy: busyShare, outages: []pastOutage{
-			{55 * time.Hour, 3 * time.Hour}, {7 * time.Hour, 50 * time.Minute}, {42 * time.Minute, 9 * time.Minute},
-		}},
-		{receiver: mailReview, perOrder: shippedShare, delay: reviewDelay},
-		{receiver: partnerWebhook, perOrder: 1},
-		{receiver: stored.AsynqOutbox(taskQueue), perOrder: 1},
+	p := past{now: now, tally: map[pastMinute]*store.Tally{}}
+	p.addTraffic(now.Add(-historyLength))
+	slices.SortFunc(p.runs, func(a, b pastRun) int { return a.ended.Compare(b.ended) })
+	var runs, events, counts []string
+	for _, run := range p.runs {
+		runs = append(runs, run.values)
 	}
-	passed := now.Sub(now.Truncate(time.Minute)).Minutes() // of the current minute
-	now = now.Truncate(time.Minute)
-	var rows []string
-	backlogs := make([]int64, len(pasts))
-	for age := historyLength; age >= 0; age -= time.Minute {
-		minute := now.Add(-age)
-		orders := ordersPerMinute(minute) * (0.8 + 0.4*rand.Float64())
-		rows = append(rows, fmt.Sprintf("(%d, '', 0, 0, 0, NULL)", minute.UnixMicro())) // marks a minute with a sample
-		for i, p := range pasts {
-			var tally store.Tally
-			tally, backlogs[i] = p.minute(now, age, orders, backlogs[i])
-			if age == 0 { // the workers add the rest
-				tally = store.Tally{Succeeded: about(float64(tally.Succeeded) * passed), Owed: tally.Owed}
-			}
-			rows = append(rows, fmt.Sprintf("(%d, '%s', %d, %d, %d, %d)",
-				minute.UnixMicro(), p.receiver, tally.Succeeded, tally.Failed, tally.Retried, tally.Owed))
-		}
+	for receiver := range usualRun {
+		events = append(events, fmt.Sprintf("WHEN '%s' THEN '%s'", receiver, s.store.Info().Registry.Receiver(receiver).Event))
+	}
+	for at, n := range p.tally {
+		counts = append(counts, fmt.Sprintf("(%d, '%s', %d, %d, %d)", at.micros, at.receiver, n.Succeeded, n.Retried, n.Owed))
 	}
 	return s.inTx(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		const insert = "INSERT INTO waybill_tally (minute, receiver, succeeded, failed, retried, owed) VALUES "
-		for some := range slices.Chunk(rows, 500) {
-			if _, err := tx.ExecContext(ctx, insert+strings.Join(some, ", ")); err != nil {
-				return fmt.Errorf("write the history of the shop: %w", err)
-			}
-		}
-		_, err := tx.ExecContext(ctx, `UPDATE waybill_tally
-			SET bytes = (SELECT page_count * page_size FROM pragma_page_count, pragma_page_size) WHERE receiver = ''`)
+		_, err := tx.ExecContext(ctx, fmt.Sprintf(insertRuns+insertEvents+insertTally,
+			strings.Join(runs, ","), strings.Join(events, " "), strings.Join(counts, ",")))
 		return err
 	})
 }
 
-// minute returns the figures of one minute, and the backlog that an outage leaves for the next one.
-func (p past) minute(now time.Time, age time.Duration, orders float64, backlog int64) (tally store.Tally, left int64) {
-	const capacity = 90 // deliveries per minute
-	arrived := about(orders * p.perOrder)
-	isDown := slices.ContainsFunc(p.outages, func(o pastOutage) bool { return age <= o.age && age > o.age-o.length })
-	if isDown {
-		return store.Tally{Retried: arrived + min(backlog/10, capacity), Owed: backlog}, backlog + arrived
+func (p *past) addTraffic(since time.Time) {
+	for at := since; at.Before(p.now); at = at.Add(untilNextOrder(at)) {
+		for _, receiver := range []string{stockReserve, invoiceCreate, mailReceipt, stored.AsynqOutbox(taskQueue)} {
+			p.deliver(receiver, "", at, at)
+		}
+		p.deliver(ledgerPost, oneOf(customers[1:]...), at, at)
+		p.deliver(partnerWebhook, oneOf(sellers...), at, at)
+		if due := at.Add(reviewDelay); rand.Float64() < shippedShare {
+			p.owe(mailReview, at, due)
+			p.deliver(mailReview, oneOf(customers...), due, due)
+		}
 	}
-	settled := min(backlog+arrived, capacity)
-	tally.Failed = about(float64(settled) * p.failing)
-	tally.Succeeded = settled - tally.Failed
-	tally.Retried = about(float64(settled) * p.busy * 2 * rand.Float64())
-	tally.Owed = backlog + about(ordersPerMinute(now.Add(-age))*p.perOrder*p.delay.Minutes())
-	if p.receiver == partnerWebhook {
-		imported := importBacklog(age)
-		tally.Owed += imported
-		tally.Succeeded += min(imported, sellerRate)
+	for at, size := p.now.Add(-firstImportAge), firstImport; at.After(since); at, size = at.Add(-importEvery), importSize {
+		for i := range time.Duration(size) {
+			p.deliver(partnerWebhook, bigSeller, at, at.Add(i*time.Minute/sellerRate))
+		}
 	}
-	return tally, backlog + arrived - settled
+	for at := since.Add(campaignEvery / 2); at.Before(p.now); at = at.Add(campaignEvery) {
+		free := slices.Repeat([]time.Time{at}, campaignSlots)
+		for range campaignEvents() {
+			free[0] = p.deliver(campaignSend, "", at, free[0])
+			slices.SortFunc(free, time.Time.Compare)
+		}
+	}
 }
 
-// importBacklog returns how many products of the big seller waited at a time before the start.
-func importBacklog(age time.Duration) int64 {
-	size, sinceImport := int64(firstImport), firstImportAge-age
-	if sinceImport < 0 {
-		size, sinceImport = importSize, (historyLength+sinceImport)%importEvery
+// deliver adds the runs of a delivery, as far as they are in the past, and returns when the last one ends.
+func (p *past) deliver(receiver, key string, due, start time.Time) (end time.Time) {
+	p.deliveries++
+	for attempt, fails := 1, true; fails; attempt++ {
+		age := p.now.Sub(start)
+		isDown := age > 33*time.Minute && age < 42*time.Minute
+		fails = receiver == mailReceipt && age > 2*time.Minute && (isDown || rand.Float64() < busyShare)
+		if end = start.Add(about(usualRun[receiver])); end.After(p.now) {
+			break
+		}
+		p.runs = append(p.runs, pastRun{end, fmt.Sprintf("(%d,'%s','%s',%t,%d,%d,%d,%d)",
+			p.deliveries, receiver, key, fails, attempt, due.UnixMicro(), start.UnixMicro(), end.UnixMicro())})
+		if fails {
+			p.at(receiver, end).Retried++
+		} else {
+			p.at(receiver, end).Succeeded++
+		}
+		start = end.Add(30*time.Second + rand.N(time.Minute))
 	}
-	return max(0, size-int64(sinceImport.Minutes())*sellerRate)
+	p.owe(receiver, due, end)
+	return end
 }
 
-// about rounds up or down by chance, so that the average is right.
-func about(n float64) int64 { return int64(n + rand.Float64()) }
+// owe counts a delivery in the backlog of each minute that begins between two times.
+func (p *past) owe(receiver string, from, to time.Time) {
+	for at := clock.Earliest(to, p.now).Truncate(time.Minute); at.After(from); at = at.Add(-time.Minute) {
+		p.at(receiver, at).Owed++
+	}
+}
+
+func (p *past) at(receiver string, at time.Time) *store.Tally {
+	minute := pastMinute{at.Truncate(time.Minute).UnixMicro(), receiver}
+	if p.tally[minute] == nil {
+		p.tally[minute] = &store.Tally{}
+	}
+	return p.tally[minute]
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
 )
 
 // The events of the shop.
@@ -39,6 +40,9 @@ type (
 		Seller string `json:"seller"`
 		SKU    string `json:"sku"`
 	}
+	offerMade struct {
+		Customer string `json:"customer"`
+	}
 	reportDue struct {
 		Report string `json:"report"`
 	}
@@ -52,6 +56,7 @@ const (
 	mailReceipt    = "mail.receipt"    // often needs a retry
 	mailReview     = "mail.review"     // is delayed
 	partnerWebhook = "partner.webhook" // has a rate per key, and one key has a backlog
+	campaignSend   = "campaign.send"   // gets bursts, for which its own worker is too small
 	reportBuild    = "report.build"    // gets the events of schedules, and those that follow batches
 )
 
@@ -59,7 +64,15 @@ const (
 	busyShare   = 0.15 // of the attempts of mailReceipt
 	sellerRate  = 60   // runs of partnerWebhook per minute and key
 	reviewDelay = 20 * time.Minute
+	mailBusy    = "451 the mail server is busy, try again later"
 )
+
+// usualRun has the average run time of each receiver that has a past.
+var usualRun = map[string]time.Duration{
+	stockReserve: 30 * time.Millisecond, ledgerPost: 60 * time.Millisecond, invoiceCreate: 400 * time.Millisecond,
+	mailReceipt: 250 * time.Millisecond, mailReview: 250 * time.Millisecond, partnerWebhook: 700 * time.Millisecond,
+	campaignSend: 600 * time.Millisecond, stored.AsynqOutbox(taskQueue): 325 * time.Millisecond,
+}
 
 func (s *shop) registry() *waybill.Registry {
 	reg := waybill.NewRegistry()
@@ -67,10 +80,11 @@ func (s *shop) registry() *waybill.Registry {
 	waybill.Declare[orderPaid](reg, "order.paid")
 	waybill.Declare[orderShipped](reg, "order.shipped")
 	waybill.Declare[productChanged](reg, "product.changed")
+	waybill.Declare[offerMade](reg, "offer.made")
 	waybill.Declare[reportDue](reg, "report.due")
 
 	waybill.On(reg, stockReserve, func(ctx context.Context, _ orderPlaced) error {
-		return work(ctx, 30*time.Millisecond)
+		return work(ctx, usualRun[stockReserve])
 	})
 
 	byCustomer := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(e orderPaid) string { return e.Customer })}
@@ -78,28 +92,28 @@ func (s *shop) registry() *waybill.Registry {
 		if e.Currency == rareCurrency && s.isFirstRun(ledgerPost, e.Order) {
 			return waybill.Permanent(errors.New("the ledger has no exchange rate for " + rareCurrency))
 		}
-		return work(ctx, 60*time.Millisecond)
+		return work(ctx, usualRun[ledgerPost])
 	}, waybill.Options{Flow: byCustomer})
 
 	waybill.On(reg, invoiceCreate, func(ctx context.Context, e orderPaid) error {
 		if e.VATNumber != "" && s.isFirstRun(invoiceCreate, e.Order) {
 			return waybill.Permanent(errors.New("422 Unprocessable Entity: the tax service cannot check the VAT number"))
 		}
-		return work(ctx, 400*time.Millisecond)
+		return work(ctx, usualRun[invoiceCreate])
 	})
 
 	waybill.On(reg, mailReceipt, func(ctx context.Context, _ orderPaid) error {
-		if err := work(ctx, 250*time.Millisecond); err != nil || rand.Float64() >= busyShare {
+		if err := work(ctx, usualRun[mailReceipt]); err != nil || rand.Float64() >= busyShare {
 			return err
 		}
-		return errors.New(oneOf("451 the mail server is busy, try again later", "read: connection reset by peer"))
+		return errors.New(oneOf(mailBusy, "read: connection reset by peer"))
 	}, waybill.Options{Lane: "mail", Backoff: waybill.Backoff{Base: 20 * time.Second, Max: 40 * time.Second}})
 
 	later := func(_ context.Context, e orderShipped) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: e.Customer, DueAt: e.ReviewAt}}, nil
 	}
 	waybill.OnEach(reg, mailReview, later, func(ctx context.Context, _ orderShipped, _ string) error {
-		return work(ctx, 250*time.Millisecond)
+		return work(ctx, usualRun[mailReview])
 	}, waybill.Options{Lane: "mail"})
 
 	bySeller := &waybill.Flow{
@@ -107,8 +121,12 @@ func (s *shop) registry() *waybill.Registry {
 		PerKey: waybill.Limit{Rate: sellerRate, Per: time.Minute},
 	}
 	waybill.On(reg, partnerWebhook, func(ctx context.Context, _ productChanged) error {
-		return work(ctx, 700*time.Millisecond)
+		return work(ctx, usualRun[partnerWebhook])
 	}, waybill.Options{Lane: "partners", Flow: bySeller})
+
+	waybill.On(reg, campaignSend, func(ctx context.Context, _ offerMade) error {
+		return work(ctx, usualRun[campaignSend])
+	}, waybill.Options{Lane: "campaigns"})
 
 	waybill.On(reg, reportBuild, func(ctx context.Context, _ reportDue) error { return work(ctx, 2*time.Second) })
 	waybill.Every(reg, "stock-report", "* * * * *", func(time.Time) reportDue { return reportDue{"stock"} })
@@ -126,9 +144,13 @@ func (s *shop) isFirstRun(receiver string, order int) bool {
 	return !ranBefore
 }
 
-// work waits for about the usual time of a run. A few runs take much longer.
+// about varies the usual time of a run. A few runs take much longer.
+func about(usual time.Duration) time.Duration {
+	return usual/2 + time.Duration(rand.ExpFloat64()*float64(usual/2))
+}
+
 func work(ctx context.Context, usual time.Duration) error {
-	clock.Sleep(ctx, usual/2+time.Duration(rand.ExpFloat64()*float64(usual/2)))
+	clock.Sleep(ctx, about(usual))
 	return ctx.Err()
 }
 

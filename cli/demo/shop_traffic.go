@@ -20,8 +20,13 @@ const (
 	firstImport    = 30 * sellerRate
 	firstImportAge = 10 * time.Minute
 
+	campaignEvery = 20 * time.Minute
+	campaignSlots = 4
+
 	rareCurrency = "ISK"
 )
+
+var sellers = []string{"little-lamps", "north-wool", "paper-and-ink"}
 
 var customers = []string{"acme", "birch-cafe", "contoso", "delta-bikes", "evergreen", "fjord-books", "globex", "hooli"}
 
@@ -44,7 +49,7 @@ func orderEvents(number int, now time.Time) []any {
 	events := []any{
 		orderPlaced{number, customer, []item{{anySKU(), 1}, {anySKU(), 1 + rand.IntN(4)}}},
 		paid(number, customer),
-		productChanged{oneOf("little-lamps", "north-wool", "paper-and-ink"), anySKU()},
+		productChanged{oneOf(sellers...), anySKU()},
 	}
 	if rand.Float64() < shippedShare {
 		events = append(events, orderShipped{number, customer, now.Add(reviewDelay).Truncate(time.Second)})
@@ -61,6 +66,13 @@ func importEvents(products int) []any {
 	events := make([]any, products)
 	for i := range events {
 		events[i] = productChanged{bigSeller, anySKU()}
+	}
+	return events
+}
+
+func campaignEvents() (events []any) {
+	for range 50 + rand.IntN(100) {
+		events = append(events, offerMade{oneOf(customers...)})
 	}
 	return events
 }
