@@ -184,7 +184,7 @@ func (r *request) plan(l *lanePage, replays bool) (err error) {
 	case errors.Is(err, sizing.ErrNoDrain):
 		return refuse("enter the number of slots, or a deadline to calculate them for")
 	case err != nil:
-		return refuse("%w", err)
+		return refuse("%s", inFields(err.Error()))
 	}
 	l.Plan = &Plan{
 		Sliders: form.inputs, Backlog: req.Scenario.Load.Backlog, Workers: req.Load.Workers, Run: form.value("run"),

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/planner"
@@ -97,6 +98,21 @@ var sliders = []slider{
 	{Name: "receiver_count", Label: "Receivers", Unit: "per worker", Max: 1e4, Step: 1},
 	{Name: "processes", Label: "Worker processes", Max: 1e4, Step: 1},
 }
+
+// inFields rewords the planner's hints, which name the command's flags, for the fields of the form.
+var inFields = strings.NewReplacer(
+	"Pass --since", "Set Since to",
+	"with --since", "under Since",
+	"pass --wait", "set Acceptable p99 wait",
+	"--cv, or --p99", "Run time variation, or a p99 run time",
+	"pass a lower", "enter a lower",
+	"--cv", "Run time variation",
+	"with --arrivals and --run", "under Steady, with your own Arrivals and Average run time",
+	"with --live or --arrivals-from", "under Today's load",
+	"with --arrivals-from", "from that file with the command bridge size",
+	"pass --lane with", "choose",
+	", or pass its --receivers file", "",
+).Replace
 
 // Values for lanes without measurements.
 const (

@@ -80,6 +80,7 @@ var functions = template.FuncMap{
 	"gauge":    newGauge,
 	"remedies": remedies,
 	"length":   planner.Length,
+	"inFields": inFields,
 
 	// For lists and for a delivery's page.
 	"word":         searchWord,
