@@ -40,6 +40,9 @@ func (p *Replay) doubt() string {
 	case p.trace.Interval > 0:
 		return fmt.Sprintf("This file can't show bursts shorter than %s, so you may need more slots than it suggests.",
 			Span(p.trace.Interval))
+	case p.Needed == 0 && p.limited.Rules.MaxEvents > 1 && p.Growth > 1:
+		return "Don't rely on this answer: the replay has to estimate how full the calls of " + p.limited.Name +
+			" were, so they may have more room for growth than it assumes."
 	case p.Needed > 0 && p.isOutgrown():
 		return "Right now, more work is arriving than the recommended workers could finish. If that goes on, you need more."
 	case p.Needed > 0 && p.trace.Length >= 60 && float64(p.Workers*p.WorkerSlots) < p.Arrivals*p.demand.MeanRun():

@@ -23,10 +23,7 @@ import (
 
 // The order of goroutines changes a result a little, so the short sample only has seeds that aren't close to a limit. It
 // has each kind of outage.
-//
-// Beyond the soak's range, seed 42 (OnMany with growth and an outage) is known to fail: the planner says that no number
-// is enough, although four workers are.
-var seeds = flag.String("seeds", soak.Size("4,10,12,13,16,18,23,31", "0-39"), "seeds and ranges, such as 7,20-29")
+var seeds = flag.String("seeds", soak.Size("4,10,12,13,16,18,23,31", "0-39,42,107"), "seeds and ranges, such as 7,20-29")
 
 // wasteful has the seeds that are known to get too many workers, with the reason. They still have to meet their goal.
 var wasteful = map[int]string{
@@ -59,7 +56,7 @@ func TestFollowingTheAdviceMeetsTheGoal(t *testing.T) {
 	})
 	for _, seed := range chosenSeeds(t) {
 		bubble.Run(t, strconv.Itoa(seed), func(t *testing.T) {
-			if all.Add(1); follow(t, newScenario(seed), wasteful[seed]) {
+			if all.Add(1); follow(t, newScenario(seed, 3, 5, 10, 10, 16), wasteful[seed]) {
 				confident.Add(1)
 			}
 		})
@@ -77,7 +74,7 @@ func follow(t *testing.T, s *scenario, whyWasteful string) (confident bool) {
 	}
 	p := report.Replay
 	story += fmt.Sprintf("; measured %.1fs, replayed %.1fs, outages %.0f", p.Today.Measured, p.Today.Replayed, periodsOf(trace))
-	if p.Today.Disagrees || trace.Missing != "" {
+	if strings.HasPrefix(report.Doubt, "Don't rely") || trace.Missing != "" {
 		story += "; not confident. " + report.Doubt
 		return false
 	}

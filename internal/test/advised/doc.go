@@ -3,7 +3,8 @@
 // Each seed gives one scenario: some receivers, their traffic, and the workers that they have today. The traffic goes
 // through real relays and workers in simulated time, and the planner reads the history. Then the same traffic runs
 // again, once with the advised workers, and once with so few that the advice would be wasteful if they were enough. The
-// test measures the waits in its receivers, so it doesn't share any code with the planner.
+// test measures the waits in its receivers, so it doesn't share any code with the planner. The soak also
+// runs some scenarios on Asynq, River and RabbitMQ, on the wall clock.
 //
 // The seed fixes the traffic, but not the order of goroutines or the random part of a backoff. -v prints each result:
 //

@@ -122,10 +122,13 @@ func (l *lane) start(workers int) (stop func()) {
 		l.must(err)
 		running.Go(func() { l.must(role.Run(ctx)) })
 	}
+	disconnects := map[int]func(){}
 	for i := range workers {
 		var queue backend.TaskBackend = l.queue
 		if l.local {
 			queue = local.New()
+		} else if l.connect != nil {
+			queue, disconnects[i] = l.connect()
 		}
 		id := fmt.Sprintf("host-%d-%d:1", time.Now().Unix(), i)
 		run(worker.New(worker.Config{Store: l.store, Backend: queue, Slots: l.slots, ID: id, Logger: quiet}))
@@ -136,6 +139,9 @@ func (l *lane) start(workers int) (stop func()) {
 	return func() {
 		cancel()
 		running.Wait()
+		for _, disconnect := range disconnects {
+			disconnect()
+		}
 	}
 }
 

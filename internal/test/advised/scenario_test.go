@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
 )
 
 // scenario is a lane with its traffic.
@@ -22,6 +23,8 @@ type scenario struct {
 
 	workers, slots int  // today
 	local          bool // each worker has its own relay and queue
+
+	connect func() (queue backend.TaskBackend, disconnect func()) // to a real queue; may be nil
 
 	trouble  trouble // only happens today
 	from, to time.Duration
@@ -94,11 +97,12 @@ var features = []struct {
 func pick[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
 
 // newScenario gives the seeds one feature after the other, so that a few seeds cover them all. Half get a second one.
-func newScenario(seed int) *scenario {
+// The workers get one of the given sizes.
+func newScenario(seed int, sizes ...int) *scenario {
 	const jobs = 400
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
 	s := &scenario{
-		slots: pick(random, 3, 5, 10, 10, 16), length: pick(random, 100*time.Second, 160*time.Second), growth: 1,
+		slots: pick(random, sizes...), length: pick(random, 100*time.Second, 160*time.Second), growth: 1,
 		goal: pick(random, 3*time.Second, 5*time.Second, 5*time.Second, 15*time.Second),
 	}
 	busy := min(30, float64(s.slots)*(1.5+2.5*random.Float64()))
