@@ -30,13 +30,9 @@ var sellers = []string{"little-lamps", "north-wool", "paper-and-ink"}
 
 var customers = []string{"acme", "birch-cafe", "contoso", "delta-bikes", "evergreen", "fjord-books", "globex", "hooli"}
 
-// ordersPerMinute is highest in the afternoon, and has smaller waves within an hour and a week.
+// ordersPerMinute rises and falls a few times an hour.
 func ordersPerMinute(at time.Time) float64 {
-	wave := func(period, peak time.Duration) float64 {
-		return math.Cos(2 * math.Pi * float64(time.Duration(at.UnixNano())-peak) / float64(period))
-	}
-	const day = 24 * time.Hour
-	return 24 + 11*wave(day, 15*time.Hour) + 3*wave(7*day, 0) + 3*wave(23*time.Minute, 0)
+	return 17 + 4*math.Cos(2*math.Pi*float64(at.UnixNano())/float64(23*time.Minute))
 }
 
 func untilNextOrder(now time.Time) time.Duration {
