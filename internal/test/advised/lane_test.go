@@ -49,7 +49,7 @@ func newLane(t *testing.T, s *scenario) *lane {
 	}
 	reg := waybill.NewRegistry()
 	l.declare(reg)
-	l.store = sqlitetest.Memory(t, reg, sqlite.Options{NotifyInterval: time.Hour})
+	l.store = sqlitetest.Memory(t, reg, sqlite.Options{NotifyInterval: time.Hour, Namespace: s.namespace})
 	return l
 }
 

@@ -4,6 +4,7 @@ package advised
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"testing"
 
@@ -27,7 +28,7 @@ func TestAdviceForSmallWorkersOnRealQueues(t *testing.T) {
 				t.Run(fmt.Sprint(name, "-", seed), func(t *testing.T) {
 					bubble.WallClock(t)
 					s := newScenario(seed, 4)
-					s.local, s.connect = false, connectTo(t, server(t))
+					s.local, s.connect, s.namespace = false, connectTo(t, server(t)), fmt.Sprint("advised", rand.Uint32())
 					follow(t, s, "")
 				})
 			})

@@ -24,7 +24,8 @@ type scenario struct {
 	workers, slots int  // today
 	local          bool // each worker has its own relay and queue
 
-	connect func() (queue backend.TaskBackend, disconnect func()) // to a real queue; may be nil
+	connect   func() (queue backend.TaskBackend, disconnect func()) // to a real queue; may be nil
+	namespace string                                                // which separates the tests that share that queue
 
 	trouble  trouble // only happens today
 	from, to time.Duration
