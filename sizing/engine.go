@@ -1,6 +1,7 @@
 package sizing
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -54,13 +55,8 @@ type event struct {
 }
 
 func (e event) before(other event) bool {
-	if e.at != other.at {
-		return e.at < other.at
-	}
-	if e.kind != other.kind {
-		return e.kind < other.kind
-	}
-	return e.sequence < other.sequence
+	return e.at < other.at ||
+		(e.at == other.at && cmp.Or(cmp.Compare(e.kind, other.kind), cmp.Compare(e.sequence, other.sequence)) < 0)
 }
 
 // engine runs a Simulation. It has no goroutines and does not wait: it keeps the future events in a heap, and sets
@@ -155,7 +151,7 @@ func (e *engine) run() {
 		e.happen(next)
 		if e.Watch != nil {
 			e.Watch(Sample{
-				At: e.now.Seconds(), Settled: e.result.Settled, Queued: e.queue.len(), StaleMessages: e.result.StaleMessages,
+				At: e.now.Seconds(), Settled: e.result.Settled, Queued: len(e.queue), StaleMessages: e.result.StaleMessages,
 			})
 		}
 		// For three leases workers have got only stale messages. By now all messages in the queue
@@ -216,29 +212,12 @@ func (e *engine) lookup(id int64) waybill.Row {
 }
 
 // fifo is a first-in, first-out queue.
-type fifo[T any] struct {
-	items []T
-	head  int
-}
+type fifo[T any] []T
 
-func (q *fifo[T]) len() int    { return len(q.items) - q.head }
-func (q *fifo[T]) push(item T) { q.items = append(q.items, item) }
-func (q *fifo[T]) first() *T   { return &q.items[q.head] }
-func (q *fifo[T]) last() T     { return q.items[len(q.items)-1] }
+func (q *fifo[T]) push(item T) { *q = append(*q, item) }
 
-func (q *fifo[T]) popLast() T {
-	item := q.last()
-	q.items = q.items[:len(q.items)-1]
-	return item
-}
-
-func (q *fifo[T]) pop() T {
-	item := q.items[q.head]
-	q.head++
-	if q.head > 1024 && q.head > len(q.items)/2 { // free the memory of old items
-		q.items = q.items[:copy(q.items, q.items[q.head:])]
-		q.head = 0
-	}
+func (q *fifo[T]) pop() (item T) {
+	item, *q = (*q)[0], (*q)[1:]
 	return item
 }
 

@@ -100,7 +100,7 @@ func (e *engine) killWorker(id int) {
 func (e *engine) killRelay(id int) {
 	r := &e.relays[id]
 	r.life++
-	for r.unsent.len() > 0 {
+	for len(r.unsent) > 0 {
 		e.hit(&e.rows[r.unsent.pop().row])
 	}
 }
@@ -108,7 +108,7 @@ func (e *engine) killRelay(id int) {
 func (e *engine) loseMessages(f Fault) {
 	random := random(e.Seed, forFaults)
 	var kept fifo[message]
-	for e.queue.len() > 0 {
+	for len(e.queue) > 0 {
 		m := e.queue.pop()
 		row := &e.rows[m.row]
 		if random.Float64() >= f.Share {

@@ -94,7 +94,7 @@ func (e *engine) poll(r *relay) {
 // lane returns the progress of the lane like the store's Lane.
 func (e *engine) lane() (lane store.Lane) {
 	if first := e.firstQueued(); first != nil {
-		lane.Queued, lane.FirstQueued = e.sent.len(), moment(first.enqueuedAt)
+		lane.Queued, lane.FirstQueued = len(e.sent), moment(first.enqueuedAt)
 	}
 	if e.busy > 0 {
 		lane.EnqueuedAt, lane.TakenAt = moment(e.newest.enqueuedAt), moment(e.newest.takenAt)
@@ -138,11 +138,11 @@ func (e *engine) claim(r *relay, id int32) {
 // send begins to send the claimed rows.
 func (e *engine) send(r *relay) {
 	if e.Send == 0 {
-		for r.unsent.len() > 0 {
+		for len(r.unsent) > 0 {
 			e.enqueue(r.unsent.pop())
 		}
 	}
-	if r.unsent.len() > 0 {
+	if len(r.unsent) > 0 {
 		e.add(e.now+e.Send, relaySends, r.id, r.life)
 		return
 	}
@@ -156,8 +156,8 @@ func (e *engine) send(r *relay) {
 // sendNext enqueues the next message. If the queue is down, it releases all unsent rows.
 func (e *engine) sendNext(r *relay) {
 	if e.queueDown {
-		r.sent = r.sent[:max(0, len(r.sent)-r.unsent.len())]
-		for r.unsent.len() > 0 {
+		r.sent = r.sent[:max(0, len(r.sent)-len(r.unsent))]
+		for len(r.unsent) > 0 {
 			m := r.unsent.pop()
 			e.rows[m.row].expiresAt = e.now
 			e.expired.push(m)
@@ -210,8 +210,8 @@ func (e *engine) waits(s sending) bool {
 
 // firstQueued returns the waiting row that was sent first, or nil.
 func (e *engine) firstQueued() *row {
-	for ; e.sent.len() > 0; e.sent.pop() {
-		if first := *e.sent.first(); e.waits(first) {
+	for ; len(e.sent) > 0; e.sent.pop() {
+		if first := e.sent[0]; e.waits(first) {
 			return &e.rows[first.row]
 		}
 	}
@@ -220,7 +220,7 @@ func (e *engine) firstQueued() *row {
 
 // resend reports whether the relay has found lost messages, which it sends next.
 func (e *engine) resend(r *relay) bool {
-	depth := func() backend.Depth { return backend.Depth{Ready: new(e.queue.len())} }
+	depth := func() backend.Depth { return backend.Depth{Ready: new(len(e.queue))} }
 	request, due := r.window.Lost(moment(e.now), e.Batch, depth)
 	if !due {
 		return false
@@ -246,16 +246,18 @@ func (e *engine) resend(r *relay) bool {
 // findLost removes the messages from e.sent that a store would return.
 func (e *engine) findLost(request store.ClaimRequest) (lost []sending) {
 	if request.Silent == 0 {
-		for len(lost) < request.Limit && e.firstQueued() != nil && moment(e.sent.first().at).Before(request.Passed) {
+		for len(lost) < request.Limit && e.firstQueued() != nil && moment(e.sent[0].at).Before(request.Passed) {
 			lost = append(lost, e.sent.pop())
 		}
 		return lost
 	}
-	for e.sent.len() > 0 && !e.waits(e.sent.last()) {
-		e.sent.popLast()
+	for ; len(e.sent) > 0 && lost == nil; e.sent = e.sent[:len(e.sent)-1] {
+		if last := e.sent[len(e.sent)-1]; e.waits(last) {
+			if e.now-last.at < request.Silent {
+				return nil
+			}
+			lost = []sending{last}
+		}
 	}
-	if e.sent.len() == 0 || e.now-e.sent.last().at < request.Silent {
-		return nil
-	}
-	return []sending{e.sent.popLast()}
+	return lost
 }

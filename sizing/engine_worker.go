@@ -14,12 +14,12 @@ type worker struct {
 func (e *engine) enqueue(m message) {
 	e.queue.push(m)
 	e.serve()
-	e.result.DeepestQueue = max(e.result.DeepestQueue, e.queue.len())
+	e.result.DeepestQueue = max(e.result.DeepestQueue, len(e.queue))
 }
 
 // serve gives messages to idle workers.
 func (e *engine) serve() {
-	for len(e.idle) > 0 && e.queue.len() > 0 && !e.queueDown {
+	for len(e.idle) > 0 && len(e.queue) > 0 && !e.queueDown {
 		last := len(e.idle) - 1
 		id := e.idle[last]
 		if takes := e.take(e.queue.pop(), int(id)); takes > 0 {
@@ -67,7 +67,7 @@ func (e *engine) free(id int) {
 		if r.hit {
 			e.result.Recovery = (e.now - e.faultAt).Seconds()
 		}
-		if e.queue.len() == 0 && e.isDue() {
+		if len(e.queue) == 0 && e.isDue() {
 			e.result.EmptyQueue++
 		}
 	}

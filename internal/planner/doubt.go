@@ -2,7 +2,10 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"github.com/waybill-go/waybill/internal/planner/replay"
 )
 
 // keepToday raises every recommendation to what is running, because the work that wasn't replayed may need all of it.
@@ -71,19 +74,13 @@ func (p *Replay) causes() string {
 	if p.Today.Measured < p.Today.Replayed {
 		return "The lane may have had more slots or higher limits than it has now" + remedy
 	}
-	causes := []string{"a time with fewer workers"}
-	for _, receiver := range p.trace.Receivers {
-		if rules := receiver.Rules; rules.Ordered || !rules.Limit.None() || !rules.PerKey.None() {
-			causes = append(causes, "order or limits")
-			break
-		}
+	hasRules := func(r replay.Receiver) bool {
+		return r.Rules.Ordered || !r.Rules.Limit.None() || !r.Rules.PerKey.None()
 	}
-	if p.trace.SharesWorkers {
-		causes = append(causes, "other lanes that use the same slots")
-	}
-	if p.question.Receivers == 0 { // an Asynq Outbox
-		causes = append(causes, "plain Asynq tasks")
-	}
+	causes := list{"a time with fewer workers"}
+	causes.add(slices.ContainsFunc(p.trace.Receivers, hasRules), "order or limits")
+	causes.add(p.trace.SharesWorkers, "other lanes that use the same slots")
+	causes.add(p.question.Receivers == 0, "plain Asynq tasks") // an Asynq Outbox
 	return "The cause can be " + strings.Join(causes, ", ") + ", a pause, or a slow database or queue" + remedy
 }
 

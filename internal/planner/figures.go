@@ -84,24 +84,15 @@ func (r *Report) rating() string {
 
 func (r *Report) slotsFigure() plot.Figure {
 	figure, q := plot.Figure{Label: "Slots needed", Value: "–", Color: r.rating()}, r.question
-	var notes []string
 	if r.advised() > 0 {
 		figure.Value = Count(r.advised())
-	} else if r.Within == 0 && r.Load.Backlog > 0 {
-		notes = append(notes, "no deadline")
 	}
-	if r.Slots == 0 && r.UsualSlots > 0 {
-		notes = append(notes, "typically")
-	}
-	if r.RateNeeded > 0 {
-		notes = append(notes, "at "+rateText(r.RateNeeded))
-	}
-	if q.Running > 0 {
-		notes = append(notes, Count(q.Running)+" running")
-	}
-	if q.Load.Workers > 0 && q.Load.Workers != q.Running {
-		notes = append(notes, Count(q.Load.Workers)+" planned")
-	}
+	var notes list
+	notes.add(r.advised() == 0 && r.Within == 0 && r.Load.Backlog > 0, "no deadline")
+	notes.add(r.Slots == 0 && r.UsualSlots > 0, "typically")
+	notes.add(r.RateNeeded > 0, "at "+rateText(r.RateNeeded))
+	notes.add(q.Running > 0, Count(q.Running)+" running")
+	notes.add(q.Load.Workers > 0 && q.Load.Workers != q.Running, Count(q.Load.Workers)+" planned")
 	figure.Note = strings.Join(notes, ", ")
 	return figure
 }

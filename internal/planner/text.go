@@ -12,6 +12,19 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
+// list collects those parts of a text that apply.
+type list []string
+
+func (l *list) add(applies bool, part string) {
+	if applies && part != "" {
+		*l = append(*l, part)
+	}
+}
+
+func (l *list) addf(applies bool, format string, values ...any) {
+	l.add(applies, fmt.Sprintf(format, values...))
+}
+
 // Paragraphs returns the whole advice. The first line of each paragraph is an answer, and the others explain it.
 func (r *Report) Paragraphs() [][]string {
 	all := [][]string{r.answer()}
@@ -116,16 +129,11 @@ func (r *Report) Input() string {
 	case r.question.Load.Drain == 0 || r.question.Load.Samples > 0:
 		rate += " (slots ÷ run time)"
 	}
-	var parts []string
-	add := func(applies bool, part string) {
-		if applies {
-			parts = append(parts, part)
-		}
-	}
-	add(load.Backlog > 0, "a backlog of "+words.Count(load.Backlog, "delivery", "deliveries"))
-	add(r.question.Load.Arrivals > 0, "arrivals of "+rateText(r.question.Load.Arrivals))
-	add(load.Workers > 0, slotsText(r.AllSlots()))
-	add(load.Run > 0, "an average run time of "+Short(load.Run.Seconds()))
+	var parts list
+	parts.add(load.Backlog > 0, "a backlog of "+words.Count(load.Backlog, "delivery", "deliveries"))
+	parts.add(r.question.Load.Arrivals > 0, "arrivals of "+rateText(r.question.Load.Arrivals))
+	parts.add(load.Workers > 0, slotsText(r.AllSlots()))
+	parts.add(load.Run > 0, "an average run time of "+Short(load.Run.Seconds()))
 	if len(parts) > 0 {
 		rate = strings.Join(parts, ", ") + " and " + rate
 	}
@@ -145,20 +153,12 @@ func (l *Lane) lines(forAverages bool) []string {
 	if l.Limits != "" {
 		waiting += ", not counting those that wait for order or limits"
 	}
-	lines := []string{waiting + "."}
-	if forAverages && l.Runs > 0 {
-		lines = append(lines, fmt.Sprintf("Over the last %s, the median wait in the queue was %s (p99: %s).",
-			words.Count(l.Runs, "run", "runs"), Short(l.WaitP50), Short(l.WaitP99)))
-	}
-	if forAverages && l.OldestWait > 0 {
-		lines = append(lines, fmt.Sprintf("The oldest message has waited %s in the queue.", Short(l.OldestWait)))
-	}
-	if l.Quiet > time.Minute.Seconds() {
-		lines = append(lines, fmt.Sprintf("No run has started or finished for %s, so check the workers.", Short(l.Quiet)))
-	}
-	if forAverages && l.LowerBound {
-		lines = append(lines, "The workers have always kept up, so they may be faster than the measured throughput.")
-	}
+	lines := list{waiting + "."}
+	lines.addf(forAverages && l.Runs > 0, "Over the last %s, the median wait in the queue was %s (p99: %s).",
+		words.Count(l.Runs, "run", "runs"), Short(l.WaitP50), Short(l.WaitP99))
+	lines.addf(forAverages && l.OldestWait > 0, "The oldest message has waited %s in the queue.", Short(l.OldestWait))
+	lines.addf(l.Quiet > time.Minute.Seconds(), "No run has started or finished for %s, so check the workers.", Short(l.Quiet))
+	lines.add(forAverages && l.LowerBound, "The workers have always kept up, so they may be faster than the measured throughput.")
 	return lines
 }
 
@@ -176,13 +176,7 @@ func Count(n int) string { return words.Grouped(n) }
 // Span formats seconds like 15m, not 15m0s.
 func Span(seconds float64) string {
 	text := time.Duration(seconds * float64(time.Second)).Round(time.Millisecond).String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
+	return strings.Replace(strings.Replace(text, "h0m0s", "h", 1), "m0s", "m", 1)
 }
 
 // Length formats a lease like 900s (15m).

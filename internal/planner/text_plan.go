@@ -40,36 +40,31 @@ func (r *Report) answer() []string {
 	case advice != "":
 		lines = slices.Insert(lines, 0, advice)
 	}
-	add := func(applies bool, format string, values ...any) {
-		if applies {
-			lines = append(lines, fmt.Sprintf(format, values...))
-		}
-	}
-	add(r.onlyLacksReserve() && r.Load.Samples == 0,
+	lines.addf(r.onlyLacksReserve() && r.Load.Samples == 0,
 		"That meets the goal, but without the 10%% reserve that Waybill recommends in case runs get slower.")
-	add(r.partial, "That leaves out the deliveries that wait for order or limits.")
-	add(q.Live != nil && q.Load.Workers == 0 && q.Running == 0, "No worker is running right now.")
+	lines.addf(r.partial, "That leaves out the deliveries that wait for order or limits.")
+	lines.addf(q.Live != nil && q.Load.Workers == 0 && q.Running == 0, "No worker is running right now.")
 	margin := r.Slots - r.UsualSlots
-	add(r.UsualSlots > 0 && margin > 0 && (q.P99 > 0 || margin > r.Slots/10),
+	lines.addf(r.UsualSlots > 0 && margin > 0 && (q.P99 > 0 || margin > r.Slots/10),
 		"The recommendation includes %s for slow runs. A typical case only needs %s.",
 		slotsText(margin), Count(r.UsualSlots))
 	slowRun := r.UsualSlots > 0 && r.Slots == 0 && !r.onlyLacksReserve()
-	add(slowRun, "More slots can't remove that risk, because the slowest run alone can take too long.")
-	add(slowRun && q.P99 == 0 && q.Live == nil,
+	lines.addf(slowRun, "More slots can't remove that risk, because the slowest run alone can take too long.")
+	lines.addf(slowRun && q.P99 == 0 && q.Live == nil,
 		"This assumes that run times vary widely (--cv %s). If yours vary less, pass a lower --cv, or --p99.",
 		plot.Number(r.Load.CV))
 	if r.Spread != nil {
-		add(true, "If many runs take between %s and %s, the average is about %s, and %s",
+		lines.addf(true, "If many runs take between %s and %s, the average is about %s, and %s",
 			Span(q.P50.Seconds()), Span(q.P99.Seconds()), Short(r.Spread.Run), r.Spread.text)
 	}
-	add(r.UsefulSlots > 0 && (r.RateNeeded > 0 || r.Load.Backlog > 0) && (q.Load.RateLimit > 0 || r.RateNeeded > 0),
+	lines.addf(r.UsefulSlots > 0 && (r.RateNeeded > 0 || r.Load.Backlog > 0) && (q.Load.RateLimit > 0 || r.RateNeeded > 0),
 		"%s", r.limitText())
-	add(r.FreeSlots > 0, "Workers keep up to %d of the %s free for their other receivers.",
+	lines.addf(r.FreeSlots > 0, "Workers keep up to %d of the %s free for their other receivers.",
 		r.FreeSlots, slotsText(r.AllSlots()))
-	add(q.Receivers == 0 && q.Live == nil && r.AllSlots() > 0, receiverCountHint)
-	add(q.Load.Arrivals > 0, "This assumes evenly random arrivals. Bursts wait longer, so replay real traffic "+
+	lines.addf(q.Receivers == 0 && q.Live == nil && r.AllSlots() > 0, receiverCountHint)
+	lines.addf(q.Load.Arrivals > 0, "This assumes evenly random arrivals. Bursts wait longer, so replay real traffic "+
 		"with --live or --arrivals-from.")
-	add(r.rate() > fastDrain && r.Load.Samples == 0, "Check that your database and your queue can handle that throughput.")
+	lines.addf(r.rate() > fastDrain && r.Load.Samples == 0, "Check that your database and your queue can handle that throughput.")
 	return lines
 }
 
@@ -118,7 +113,7 @@ func (r *Report) advice() string {
 
 // outcome returns when the backlog is gone, and how long new deliveries wait. Its first sentence starts in lower case,
 // so that the caller can put a condition in front of it.
-func (r *Report) outcome() (lines []string) {
+func (r *Report) outcome() (lines list) {
 	q, backlog := r.question, words.Count(r.Load.Backlog, "delivery", "deliveries")
 	end := fmt.Sprintf("about %s (%s: %s)", About(r.End), r.percentile(), About(r.LatestEnd))
 	switch {
@@ -141,9 +136,7 @@ func (r *Report) outcome() (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s in %s.",
 			words.Count(r.Load.Backlog, "delivery finishes", "deliveries finish"), end))
 	}
-	if r.Saturated {
-		lines = append(lines, "Less than 10% of the slots are in reserve, so slightly slower runs would build up a backlog.")
-	}
+	lines.add(r.Saturated, "Less than 10% of the slots are in reserve, so slightly slower runs would build up a backlog.")
 	return lines
 }
 
@@ -181,31 +174,23 @@ func Shortfall(r *Report) string {
 
 // Command returns the command that asks the question, unless that is about a running lane.
 func (q *Question) Command() string {
-	text := "bridge size"
-	add := func(applies bool, flag string, value any) {
-		if applies {
-			text += fmt.Sprintf(" --%s %v", flag, value)
-		}
-	}
-	load := q.Load
-	add(load.Backlog > 0 || load.Arrivals == 0, "backlog", load.Backlog)
-	add(load.Arrivals > 0, "arrivals", load.Arrivals)
-	add(load.Workers > 0, "slots", load.Workers)
-	add(q.P50 == 0, "run", load.Run)
-	add(q.P99 == 0 && load.CV != 1, "cv", load.CV)
-	add(q.P50 > 0, "p50", q.P50)
-	add(q.P99 > 0, "p99", q.P99)
-	add(load.RateLimit > 0, "rate-limit", load.RateLimit)
-	add(q.Outage > 0, "outage", Span(q.Outage.Seconds()))
-	add(q.Within > 0, "within", Span(q.Within.Seconds()))
-	add(q.Wait > 0, "wait", Span(q.Wait.Seconds()))
-	add(true, "receiver-count", q.Receivers)
-	add(q.Processes > 1, "processes", q.Processes)
-	add(true, "lease", Span(load.Lease.Seconds()))
-	if q.NoWindow {
-		text += " --no-window"
-	}
-	return text
+	flags, load := list{"bridge size"}, q.Load
+	flags.addf(load.Backlog > 0 || load.Arrivals == 0, "--backlog %v", load.Backlog)
+	flags.addf(load.Arrivals > 0, "--arrivals %v", load.Arrivals)
+	flags.addf(load.Workers > 0, "--slots %v", load.Workers)
+	flags.addf(q.P50 == 0, "--run %v", load.Run)
+	flags.addf(q.P99 == 0 && load.CV != 1, "--cv %v", load.CV)
+	flags.addf(q.P50 > 0, "--p50 %v", q.P50)
+	flags.addf(q.P99 > 0, "--p99 %v", q.P99)
+	flags.addf(load.RateLimit > 0, "--rate-limit %v", load.RateLimit)
+	flags.addf(q.Outage > 0, "--outage %v", Span(q.Outage.Seconds()))
+	flags.addf(q.Within > 0, "--within %v", Span(q.Within.Seconds()))
+	flags.addf(q.Wait > 0, "--wait %v", Span(q.Wait.Seconds()))
+	flags.addf(true, "--receiver-count %v", q.Receivers)
+	flags.addf(q.Processes > 1, "--processes %v", q.Processes)
+	flags.addf(true, "--lease %v", Span(load.Lease.Seconds()))
+	flags.add(q.NoWindow, "--no-window")
+	return strings.Join(flags, " ")
 }
 
 func (r *Report) impossible() string {

@@ -15,33 +15,28 @@ import (
 
 // answer returns the workers to run, and what explains them. Any doubt comes first. So that the numbers can't compete,
 // there is only one recommendation.
-func (p *Replay) answer() (lines []string) {
+func (p *Replay) answer() (lines list) {
 	q := p.question
-	add := func(applies bool, line string) {
-		if applies && line != "" {
-			lines = append(lines, line)
-		}
-	}
-	add(true, p.doubt())
-	add(true, p.advice())
-	add(true, p.outcome())
+	lines.add(true, p.doubt())
+	lines.add(true, p.advice())
+	lines.add(true, p.outcome())
 	if p.isDoubtful() && !p.lacksWork() {
-		add(true, p.causes())
+		lines.add(true, p.causes())
 	}
-	add(p.trace.SharesWorkers, "Your workers also serve other lanes, so add what those need.")
-	add(true, p.outages())
+	lines.add(p.trace.SharesWorkers, "Your workers also serve other lanes, so add what those need.")
+	lines.add(true, p.outages())
 	if q.Live != nil {
 		for line := range strings.SplitSeq(q.Live.Limits, "\n") {
 			// Whether more workers help is for the replay to say, which has seen more than this moment.
-			add(line != "" && line != p.trace.Missing, strings.TrimSuffix(line, "; more workers do not help")+".")
+			lines.add(line != "" && line != p.trace.Missing, strings.TrimSuffix(line, "; more workers do not help")+".")
 		}
 	}
-	add(p.Needed > 0 && p.Typical > 0 && p.Needed >= 2*p.Typical, "Unusual traffic decides this answer, and a typical day "+
+	lines.add(p.Needed > 0 && p.Typical > 0 && p.Needed >= 2*p.Typical, "Unusual traffic decides this answer, and a typical day "+
 		"needs at most half as many slots. If that was an import that can wait, give it its own lane.")
-	add(true, p.longRuns())
-	add(p.Today == nil && !q.processesGiven, "For workers of another size, pass --slots and --processes.")
-	add(q.Receivers == 0 && p.Today == nil, receiverCountHint)
-	add(q.Wait == 0, "To plan for a different wait, pass --wait.")
+	lines.add(true, p.longRuns())
+	lines.add(p.Today == nil && !q.processesGiven, "For workers of another size, pass --slots and --processes.")
+	lines.add(q.Receivers == 0 && p.Today == nil, receiverCountHint)
+	lines.add(q.Wait == 0, "To plan for a different wait, pass --wait.")
 	return lines
 }
 
@@ -220,15 +215,10 @@ func (p *Replay) input() string {
 		text += " from " + p.moment(0) + " to " + p.moment(p.trace.Length)
 	}
 	text += ", with an average run time of " + About(p.demand.MeanRun()) + "."
-	var included []string
-	include := func(n int, one, many string) {
-		if n > 0 {
-			included = append(included, words.Count(n, one, many))
-		}
-	}
-	include(p.Retries, "retry", "retries")
-	include(p.Waiting, "waiting delivery", "waiting deliveries")
-	include(p.Expired, "expired delivery", "expired deliveries")
+	var included list
+	included.add(p.Retries > 0, words.Count(p.Retries, "retry", "retries"))
+	included.add(p.Waiting > 0, words.Count(p.Waiting, "waiting delivery", "waiting deliveries"))
+	included.add(p.Expired > 0, words.Count(p.Expired, "expired delivery", "expired deliveries"))
 	if included != nil {
 		text += " It includes the work of " + phrase.List(included) + "."
 	}

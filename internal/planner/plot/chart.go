@@ -95,16 +95,8 @@ type style struct {
 	size   float64
 	color  string
 	bold   bool
-	anchor anchor
+	anchor string // "middle" or "end"; by default, a text starts at its position
 }
-
-type anchor int
-
-const (
-	start anchor = iota
-	middle
-	end
-)
 
 // frame is the place of a panel in the document. It converts the units of the axes to pixels.
 type frame struct{ left, right, top, xMax, yMax float64 }
@@ -161,9 +153,9 @@ func (c Chart) axis(on *svg, f frame) float64 {
 	for _, tick := range ticks(c.XMax, max(5, c.Width/80)) {
 		at := f.at(Point{X: tick}).X
 		on.line([]Point{{at, y}, {at, y + 4}}, Grey, 1, false)
-		on.text(at, y+18, Number(tick), style{size: small, color: quiet, anchor: middle})
+		on.text(at, y+18, Number(tick), style{size: small, color: quiet, anchor: "middle"})
 	}
-	on.text((f.left+f.right)/2, y+36, c.XLabel, style{size: small, color: quiet, anchor: middle})
+	on.text((f.left+f.right)/2, y+36, c.XLabel, style{size: small, color: quiet, anchor: "middle"})
 	return y + 38
 }
 
@@ -188,7 +180,7 @@ func (c Chart) labelMarks(on *svg, f frame, x float64) {
 		if level > 0 {
 			on.rect(from, y-13, wide, 18, paper)
 		}
-		on.text(from+wide/2, y, mark.Label, style{size: small, color: mark.Color, bold: true, anchor: middle})
+		on.text(from+wide/2, y, mark.Label, style{size: small, color: mark.Color, bold: true, anchor: "middle"})
 	}
 }
 
@@ -200,7 +192,7 @@ func (p Panel) draw(on *svg, f frame) {
 			color = Grey
 		}
 		on.line([]Point{{f.left, at}, {f.right, at}}, color, 1, false)
-		on.text(f.left-8, at+4, Number(tick), style{size: small, color: quiet, anchor: end})
+		on.text(f.left-8, at+4, Number(tick), style{size: small, color: quiet, anchor: "end"})
 	}
 	on.begin(f.left, f.top-2, f.right-f.left, panelHeight+4)
 	for _, area := range p.Areas {

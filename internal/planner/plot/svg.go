@@ -78,8 +78,8 @@ func (s *svg) text(x, y float64, text string, style style) {
 	if style.bold {
 		more = ` font-weight="bold"`
 	}
-	if style.anchor != start {
-		more += ` text-anchor="` + [...]string{"start", "middle", "end"}[style.anchor] + `"`
+	if style.anchor != "" {
+		more += ` text-anchor="` + style.anchor + `"`
 	}
 	fmt.Fprintf(&s.body, "<text x=%q y=%q font-size=%q fill=%q%s>%s</text>\n",
 		px(x), px(y), px(style.size), style.color, more, escaped(text))

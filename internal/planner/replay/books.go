@@ -40,7 +40,7 @@ func (r *reader) checkBooks(ctx context.Context) (ids figures.IDs, err error) {
 	if err := r.books.Survey(ctx, ids, r.ids); err != nil {
 		return ids, err
 	}
-	hasWeek := !r.books.Since.After(r.now.Add(-DefaultPeriod))
+	hasWeek := !r.books.Since.After(r.now.Add(-coverage.Week))
 	r.books.Balance()
 	r.trace.Runs = map[string]Runs{}
 	for _, account := range r.books.Accounts {

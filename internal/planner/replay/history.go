@@ -13,9 +13,6 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// DefaultPeriod is how far back a replay goes, unless the user says otherwise.
-const DefaultPeriod = coverage.Week
-
 const fewestRuns = coverage.FewestRuns
 
 // budget limits a reading, whatever the size of the history.
@@ -24,7 +21,7 @@ type budget struct {
 	ids  int64 // the rows of all lanes, which the database has to look through
 }
 
-// OfLane reads the traffic of a lane since a time. The zero time stands for DefaultPeriod.
+// OfLane reads the traffic of a lane since a time. The zero time is a week ago.
 func OfLane(ctx context.Context, st store.Store, lane string, since time.Time) (*Trace, error) {
 	return budget{rows: 140_000, ids: 1_050_000}.read(ctx, st, lane, since)
 }
@@ -195,4 +192,19 @@ func (r *reader) jobOf(w figures.Work, from time.Time) Job {
 		job.Key = r.keys[k]
 	}
 	return job
+}
+
+// asCalls leaves one unfinished delivery for each call that a waybill.OnMany receiver will need. The history needs no
+// such step, because only a call's first delivery has the times of a run.
+func (r *reader) asCalls(unfinished []figures.Work) []figures.Work {
+	seen := map[key]int{}
+	return slices.DeleteFunc(unfinished, func(w figures.Work) bool {
+		k := key{r.receivers[w.Receiver], w.Target}
+		size := r.trace.Receivers[k.receiver].Rules.MaxEvents
+		if size <= 1 || w.Target == "" {
+			return false
+		}
+		seen[k]++
+		return seen[k]%size != 1
+	})
 }

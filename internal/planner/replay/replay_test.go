@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/planner/coverage"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -93,7 +94,7 @@ const week = 7 * 24 * 3600
 func setup(db *stores.Database) *testBundle {
 	reg := waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	return &testBundle{db: db, store: db.Open(reg), start: time.Now().Add(-DefaultPeriod), tally: map[int]int{}}
+	return &testBundle{db: db, store: db.Open(reg), start: time.Now().Add(-coverage.Week), tally: map[int]int{}}
 }
 
 func (b *testBundle) at(seconds int) string {

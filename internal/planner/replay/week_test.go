@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/planner/coverage"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
@@ -47,7 +48,7 @@ func newRecordedWeek(db *stores.Database) *recordedWeek {
 		reg.Add(receiver)
 	}
 	reg.Rename("letter", "mail")
-	return &recordedWeek{db: db, store: db.Open(reg), start: time.Now().Truncate(time.Minute).Add(-DefaultPeriod)}
+	return &recordedWeek{db: db, store: db.Open(reg), start: time.Now().Truncate(time.Minute).Add(-coverage.Week)}
 }
 
 // daily adds n runs to each day, which become due evenly during a length of time.
