@@ -436,7 +436,7 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.has(path+"&workers=87", append(slices.Concat(want.Paragraphs()...),
+		b.has(path+"&workers=87", append(strings.Split(inFields(strings.Join(slices.Concat(want.Paragraphs()...), "\n")), "\n"),
 			"bridge size --backlog 50000 --arrivals 10 --slots 87 --run 2s --within 30m")...)
 		b.has(path, "Use 87 slots to finish within 30m.", "With 20 slots, deliveries arrive at least as fast")
 		b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
