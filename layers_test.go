@@ -61,7 +61,10 @@ var layerRules = []layerRule{
 		reason: "only the tools of operators write command lines", packages: "@/store/... @/relay @/worker/...",
 		forbidden: "@/internal/status/command",
 	},
-	{reason: "the status doesn't need the planner", packages: "@/internal/status/...", forbidden: "@/internal/planner/..."},
+	{
+		reason: "the status doesn't need the planner", packages: "@/internal/status/...", forbidden: "@/internal/planner/...",
+		except: "@/internal/planner/coverage", // through package ops
+	},
 
 	// A program links only the clients that it uses.
 	{reason: "another client", packages: "@/store/postgres", forbidden: allClients, except: "github.com/jackc/..."},
