@@ -119,7 +119,8 @@ type page struct {
 	Status  int
 	Refresh bool // the page changes by itself
 
-	Back         string // where a user who doesn't confirm the Action came from
+	Back         string   // where a user who doesn't confirm the Action came from
+	Ignored      []string // the names of unknown parameters
 	Installation installation
 	traceURL     string
 }
@@ -170,7 +171,7 @@ func (r *request) write(w http.ResponseWriter, data any, err error) {
 func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	p := page{
 		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.search(), Done: r.FormValue("done"), Data: data,
-		Action: r.view.action, Installation: r.installation, traceURL: r.TraceURL,
+		Action: r.view.action, Installation: r.installation, traceURL: r.TraceURL, Ignored: r.ignored,
 		Refresh: r.Method == http.MethodGet && r.view.action == nil, // an action has fields to fill in
 	}
 	if p.Action != nil {

@@ -45,12 +45,35 @@ func (b *testBundle) postEachWay(path, form string) []answer {
 	}
 }
 
+func TestPagesSayWhichParametersTheyIgnore(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.incident()
+		for page, ignored := range map[string]string{
+			"?utm_source=chat":           "utm_source",
+			"?from=now-1h&orgId=1":       "from, orgId",
+			"schedules?receiver=unknown": "receiver", // another page would look it up
+			"deliveries?fbclid=x":        "fbclid",
+			"errors?%3Cb%3E=1":           "<b>",
+		} {
+			b.shows(b.get("ada", page), 200, "ignored", "know: "+ignored)
+		}
+		if got := b.get("ada", "?range=1h"); strings.Contains(got.body, "ignored") {
+			t.Error("the overview says that it has ignored its own parameter")
+		}
+	})
+}
+
 func TestParametersAreUnderstoodOrRefused(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.incident()
 		for _, v := range views() {
 			for _, prefix := range []string{"/waybill", "/waybill/api"} {
-				b.shows(b.send("ada", httptest.NewRequest(v.method, prefix+strings.TrimSuffix(v.path, "{$}")+"?odd=1", nil)), 400, "there is no parameter", "odd")
+				got := b.send("ada", httptest.NewRequest(v.method, prefix+strings.TrimSuffix(v.path, "{$}")+"?odd=1", nil))
+				if prefix == "/waybill/api" || v.action != nil || v.method != "GET" {
+					b.shows(got, 400, "there is no parameter", "odd")
+				} else if strings.Contains(got.body, "there is no parameter") {
+					t.Errorf("the page %s refuses a foreign parameter", v.path)
+				}
 			}
 		}
 		for request, want := range map[string]string{

@@ -113,7 +113,8 @@ func (v view) parameters() map[string]parameter {
 	return all
 }
 
-// readParameters understands each parameter or refuses the request, before anything changes.
+// readParameters understands each parameter or refuses the request, before anything changes. Only a page that
+// isn't part of an action ignores unknown ones, because tools such as Grafana add their own to a link.
 func (r *request) readParameters() error {
 	parameters := r.view.parameters()
 	r.given = map[string][]any{}
@@ -122,6 +123,10 @@ func (r *request) readParameters() error {
 		p, known := parameters[name]
 		switch {
 		case name == "done", name == "back": // they only lead from page to page
+			continue
+		case !known && !r.api && r.view.action == nil && r.Method != http.MethodPost:
+			r.ignored = append(r.ignored, name)
+			r.Form.Del(name)
 			continue
 		case !known:
 			accepted := strings.Join(slices.Sorted(maps.Keys(parameters)), ", ")

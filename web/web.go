@@ -150,6 +150,8 @@ type request struct {
 	api   bool             // the answer is JSON
 	Store store.Store      // as the user may see it
 	given map[string][]any // the parsed parameters by name, for typed.of
+
+	ignored []string // the names of unknown parameters
 }
 
 func (d *dashboard) newRequest(r *http.Request, user User, v view, api bool) *request {
