@@ -80,8 +80,8 @@ SYSTEM_PACKAGES = $(call PACKAGES_OF,system,./internal/test/behaviour ./cli ./in
 
 # `make race` looks where goroutines meet: at a short run of CONCURRENT, at backendtest on RabbitMQ, and at the tests
 # that match SOME_TESTS in SOME_PACKAGES, on every database. `make race-all` looks everywhere.
-CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/storage/port/... ./internal/storage/tracing ./store/internal/...
-SOME_PACKAGES  = ./bridge ./store/mysql ./store/postgres ./store/sqlite ./web ./metrics
+CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/storage/port/... ./internal/test/failover ./internal/test/tracing ./store/internal/...
+SOME_PACKAGES  = ./bridge ./internal/test/queues ./store/mysql ./store/postgres ./store/sqlite ./web ./metrics
 SOME_OF_STORES = TestStore/(Races|Together|Listen|^Transaction)|TestListen|TestWithTx|TestRelaysOfOneLane
 SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|TestRandomLoads|TestDeferralStops
 SOME_OF_TOOLS  = TestWatchers|TestAClientThatLeaves|TestLive|TestGauges
@@ -100,11 +100,11 @@ SOAK_PARTS   = $(LONG_PARTS) $(RANDOM_PARTS) $(RACE_PARTS)
 
 IN_soak-long-e2e      = ./internal/test/e2e
 IN_soak-long-releases = ./internal/test/behaviour ./internal/test/upgrade
-IN_soak-long-queues   = ./backend%
+IN_soak-long-queues   = ./backend% ./internal/test/failover
 IN_soak-random-status = ./internal/test/truth
 IN_soak-random-bridge = ./bridge
-IN_soak-race-bridge   = ./bridge ./internal/test/e2e
-IN_soak-race-queues   = ./backend%
+IN_soak-race-bridge   = ./bridge ./internal/test/queues ./internal/test/e2e
+IN_soak-race-queues   = ./backend% ./internal/test/failover
 
 IN_OTHERS = $(foreach part,$(filter $(@:rest=%),$(SOAK_PARTS)),$(IN_$(part)))
 IN_PART   = $(if $(filter %-rest,$@),$(filter-out $(IN_OTHERS),$(1)),$(filter $(or $(IN_$@),%),$(1)))
@@ -241,7 +241,7 @@ soak-parts: ## list targets that together run the same as the soak, each within 
 	@printf '%s\n' $(SOAK_PARTS)
 
 soak-race $(RACE_PARTS): ## run all tests of relays, workers and queues with the race detector, including the system tests
-	@$(MAKE) --no-print-directory race-all SETS='$(SETS)' PKG='$(call IN_PART,./internal/test/e2e ./bridge $(CONCURRENT))'
+	@$(MAKE) --no-print-directory race-all SETS='$(SETS)' PKG='$(call IN_PART,./internal/test/e2e ./bridge ./internal/test/queues $(CONCURRENT))'
 
 soak-long $(LONG_PARTS): RUN = $(if $(ALL),$(shell $(SELECT) long-tests),.)
 soak-long $(LONG_PARTS): ## run the long tests with faults

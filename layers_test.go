@@ -9,8 +9,8 @@ import (
 
 const module = "github.com/waybill-go/waybill"
 
-// A layerRule forbids that packages depend on others, directly or through further packages. Tests may
-// import anything. In a path, @ is this module, and a final /... includes the packages below.
+// A layerRule forbids that packages depend on others, directly or through further packages. It doesn't
+// apply to tests. In a path, @ is this module, and a final /... includes the packages below.
 type layerRule struct {
 	reason    string
 	packages  string
@@ -119,6 +119,32 @@ func TestLayers(t *testing.T) {
 	}
 }
 
+// `go mod tidy` follows the tests of every package that a program imports, whatever their build tags. So a test that needs
+// another queue belongs in a package that no program imports, such as internal/test/queues.
+func TestTestsAddNoQueueToAProgramsGoSum(t *testing.T) {
+	t.Parallel()
+	dependencies := listDependencies(t)
+	testImports := listPackages(t, "-tags=system,soak,matrix", "-f", `{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}}`)
+	for _, client := range []string{"github.com/hibiken/...", "github.com/riverqueue/..."} {
+		isClient := func(path string) bool { return matches(path, client) }
+		needsClient := func(path string) bool { return isClient(path) || slices.ContainsFunc(dependencies[path], isClient) }
+		imported := map[string]bool{} // by programs that don't use the client
+		for name, all := range dependencies {
+			if !strings.Contains(name, "/internal/") && !matches(name, "@/bench/... @/examples/... @/cmd/... @/deploy/...") && !needsClient(name) {
+				for _, path := range append(all, name) {
+					imported[path] = true
+				}
+			}
+		}
+		for name := range imported {
+			if i := slices.IndexFunc(testImports[name], needsClient); i >= 0 {
+				t.Errorf("a test of %s imports %s, which adds %s to the go.sum of programs that don't use it: move that test",
+					name, testImports[name][i], client)
+			}
+		}
+	}
+}
+
 // If a package has a test file inside it, and its external tests import something that depends on it, Go compiles
 // everything in between again. For a package below the stores, that is most of the product.
 func TestTestsDoNotRecompileTheProduct(t *testing.T) {
@@ -144,7 +170,12 @@ func TestTestsDoNotRecompileTheProduct(t *testing.T) {
 
 // listDependencies returns all that each package of the module needs.
 func listDependencies(t *testing.T) map[string][]string {
-	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...").Output()
+	return listPackages(t, "-f", `{{.ImportPath}} {{join .Deps " "}}`)
+}
+
+// listPackages runs `go list` with a format that prints each package's path, followed by other paths.
+func listPackages(t *testing.T, flags ...string) map[string][]string {
+	out, err := exec.Command("go", slices.Concat([]string{"list"}, flags, []string{"./..."})...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}

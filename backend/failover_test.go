@@ -9,12 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/redis/go-redis/v9/logging"
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 )
 
@@ -307,8 +305,4 @@ func TestConsumeEndsWithAnError(t *testing.T) {
 	})
 }
 
-func TestMain(m *testing.M) {
-	logging.Disable() // go-redis prints each failed connection
-	backendtest.Parallel()
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

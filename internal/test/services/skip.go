@@ -14,8 +14,8 @@ import (
 // inShortRuns has the tests that still get a database server in a short run. Most of the others also have a case on
 // SQLite, which is much faster, and CI runs them all. The patterns match a test's binary and its name.
 var inShortRuns = map[string]*regexp.Regexp{
-	"WAYBILL_TEST_POSTGRES": regexp.MustCompile(`/(store/postgres|backend/river|test/services)\.test |/bridge\.test TestMainJob/`),
-	"WAYBILL_TEST_MYSQL":    regexp.MustCompile(`/store/mysql\.test TestStore/|/bridge\.test TestMainJob/`),
+	"WAYBILL_TEST_POSTGRES": regexp.MustCompile(`/(store/postgres|backend/river|test/services)\.test |/test/queues\.test TestMainJob/`),
+	"WAYBILL_TEST_MYSQL":    regexp.MustCompile(`/store/mysql\.test TestStore/|/test/queues\.test TestMainJob/`),
 }
 
 // env returns the URL in a variable. It ends the test if that server is missing, or if a short run leaves it out.

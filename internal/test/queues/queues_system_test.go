@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package bridge_test
+package queues_test
 
 import (
 	"log/slog"

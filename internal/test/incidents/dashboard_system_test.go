@@ -1,12 +1,13 @@
 //go:build system || soak
 
-package web
+package incidents_test
 
 import (
 	"encoding/json"
 	"html"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/incidents"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -22,6 +24,7 @@ import (
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
+	"github.com/waybill-go/waybill/web"
 )
 
 func TestDashboardAgreesWithTheStatus(t *testing.T) {
@@ -81,45 +84,86 @@ func compareWithStatus(t *testing.T, st store.Store, wanted ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var user User
-	b := &testBundle{t: t, config: Config{
-		Logger: slog.New(slog.DiscardHandler), Who: func(*http.Request) (User, bool) { return user, true },
-	}}
-	b.serve(st)
-	for _, role := range []Role{Read, Operate, Administer} {
+	var user web.User
+	dashboard, err := web.New(web.Config{
+		Store: st, Logger: slog.New(slog.DiscardHandler), Who: func(*http.Request) (web.User, bool) { return user, true },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, role := range []web.Role{web.Read, web.Operate, web.Administer} {
 		for _, payloads := range []bool{false, true} {
-			user = User{Name: "ann", Role: role, Payloads: payloads}
-			page, api := b.get("", ""), b.get("", "api/")
-			b.shows(page, http.StatusOK, wanted...)
+			user = web.User{Name: "ann", Role: role, Payloads: payloads}
+			page, api := get(t, dashboard, "/"), get(t, dashboard, "/api/")
+			shows(t, page, wanted...)
 			var shown ops.Report
-			if err := json.Unmarshal([]byte(api.body), &shown); err != nil {
+			if err := json.Unmarshal([]byte(api), &shown); err != nil {
 				t.Fatal(err)
 			}
 			if !slices.Equal(shown.Warnings, status.Warnings) ||
-				!slices.EqualFunc(shown.Problems, status.Problems, user.seesSame) {
+				!slices.EqualFunc(shown.Problems, status.Problems, func(a, b ops.Problem) bool { return seesSame(user, a, b) }) {
 				t.Fatalf("%+v sees\n%+v %q\nbut the status has\n%+v %q",
 					user, shown.Problems, shown.Warnings, status.Problems, status.Warnings)
 			}
 			for _, problem := range status.Problems {
-				if !strings.Contains(withoutTimes(html.UnescapeString(page.body)), withoutTimes(problem.Fix)) {
+				if !strings.Contains(withoutTimes(html.UnescapeString(page)), withoutTimes(problem.Fix)) {
 					t.Errorf("%+v doesn't see the command %s", user, problem.Fix)
 				}
-				if problem.Kind == "failing" && role >= Operate && strings.Contains(problem.Text, "has been down") {
-					b.shows(page, http.StatusOK, "Pause "+ops.ReceiverName(problem.Receiver))
+				if problem.Kind == "failing" && role >= web.Operate && strings.Contains(problem.Text, "has been down") {
+					shows(t, page, "Pause "+ops.ReceiverName(problem.Receiver))
 				}
-				for _, button := range remedies(problem, role) {
-					b.shows(page, http.StatusOK, button.Text)
-				}
+				shows(t, page, buttonsOf(problem, role)...)
 			}
-			if !payloads && marker.MatchString(page.body+api.body) {
-				t.Errorf("%+v sees a payload:\n%s\n%s", user, page.text(), api.body)
+			if !payloads && marker.MatchString(page+api) {
+				t.Errorf("%+v sees a payload:\n%s\n%s", user, page, api)
 			}
 		}
 	}
 }
 
+func get(t *testing.T, dashboard http.Handler, path string) string {
+	t.Helper()
+	got := httptest.NewRecorder()
+	dashboard.ServeHTTP(got, httptest.NewRequest(http.MethodGet, path, nil))
+	if got.Code != http.StatusOK {
+		t.Fatalf("%s has the status %d:\n%s", path, got.Code, got.Body)
+	}
+	return got.Body.String()
+}
+
+var (
+	marker        = regexp.MustCompile(`SECRET[a-z]+`)
+	tagsAndSpaces = regexp.MustCompile(`(<[^>]*>|\s)+`)
+)
+
+// shows checks that the visible text of a page has all parts.
+func shows(t *testing.T, page string, parts ...string) {
+	t.Helper()
+	text := html.UnescapeString(tagsAndSpaces.ReplaceAllString(page, " "))
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("the page does not say %q:\n%s", part, text)
+		}
+	}
+}
+
+// buttonsOf returns the labels of the buttons that a role should get for a problem.
+func buttonsOf(p ops.Problem, role web.Role) (labels []string) {
+	found := problem.Finding{
+		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since, Down: p.Down,
+		Deliveries: p.Deliveries, Delivery: p.Delivery, RetryNow: p.RetryNow, Target: p.Target, Event: p.Event,
+		Batch: p.Batch, Unavailable: p.Unavailable,
+	}
+	for _, button := range found.Buttons() {
+		if button.For == problem.Everyone || (button.For == problem.Operators) == (role >= web.Operate) {
+			labels = append(labels, button.Text)
+		}
+	}
+	return labels
+}
+
 // seesSame reports whether a problem is that of the status. Only an error that it quotes may be hidden.
-func (user User) seesSame(shown, want ops.Problem) bool {
+func seesSame(user web.User, shown, want ops.Problem) bool {
 	text := regexp.QuoteMeta(withoutTimes(shown.Text))
 	if !user.Payloads {
 		hidden := marker.String()

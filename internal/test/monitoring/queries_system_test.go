@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package metrics_test
+package monitoring_test
 
 import (
 	"encoding/json"
@@ -29,7 +29,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 			Targets []struct{ Expr string }
 		}
 	}
-	data, err := os.ReadFile("../deploy/grafana/waybill.json")
+	data, err := os.ReadFile("../../../deploy/grafana/waybill.json")
 	if err == nil {
 		err = json.Unmarshal(data, &dashboard)
 	}
@@ -102,7 +102,7 @@ func readTrigger(t *testing.T) kedaTrigger {
 			Triggers []struct{ Metadata kedaTrigger }
 		}
 	}
-	data, err := os.ReadFile("../deploy/keda.yaml")
+	data, err := os.ReadFile("../../../deploy/keda.yaml")
 	if err == nil {
 		err = yaml.Load(data, &object)
 	}
@@ -116,7 +116,7 @@ func readTrigger(t *testing.T) kedaTrigger {
 func TestAutoscaling(t *testing.T) {
 	t.Parallel()
 	trigger := readTrigger(t)
-	workers, err := os.ReadFile("../deploy/kubernetes.yaml")
+	workers, err := os.ReadFile("../../../deploy/kubernetes.yaml")
 	if slots := fmt.Sprintf("--slots, %q", trigger.Threshold); err != nil || !strings.Contains(string(workers), slots) {
 		t.Errorf("kubernetes.yaml has no worker with %s, %v", slots, err)
 	}

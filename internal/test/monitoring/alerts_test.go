@@ -1,4 +1,4 @@
-package metrics_test
+package monitoring_test
 
 import (
 	"os"
@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-const alertsFile = "../deploy/prometheus/alerts.yaml"
+const alertsFile = "../../../deploy/prometheus/alerts.yaml"
 
 // promTest is a test of promtool.
 type promTest struct {
@@ -37,7 +37,7 @@ type promSample struct {
 // The runbook has the section that an alert links to.
 func TestRunbookSections(t *testing.T) {
 	t.Parallel()
-	runbook, err := os.ReadFile("../docs/operate/runbook.md")
+	runbook, err := os.ReadFile("../../../docs/operate/runbook.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 //go:build soak
 
-package backend_test
+package failover_test
 
 import (
 	"slices"

@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package backend_test
+package failover_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package bridge_test
+package queues_test
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package metrics_test
+package monitoring_test
 
 import (
 	"context"

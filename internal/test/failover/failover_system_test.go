@@ -1,12 +1,15 @@
 //go:build system || soak
 
-package backend_test
+package failover_test
 
 import (
 	"fmt"
 	"net/url"
 	"sync/atomic"
 	"testing"
+
+	"github.com/redis/go-redis/v9/logging"
+	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/backendtest"
@@ -15,6 +18,12 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/soak"
 )
+
+func TestMain(m *testing.M) {
+	logging.Disable() // go-redis prints each failed connection
+	backendtest.Parallel()
+	goleak.VerifyTestMain(m)
+}
 
 // Both servers fail at the same time, because the suite requires errors then.
 func TestConformance(t *testing.T) {

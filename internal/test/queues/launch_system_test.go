@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package launch_test
+package queues_test
 
 import (
 	"context"

@@ -1,0 +1,2 @@
+// Package failover tests the switch from one real queue to another.
+package failover

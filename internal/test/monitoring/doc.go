@@ -1,0 +1,2 @@
+// Package monitoring tests the alerts, the Grafana dashboard and the autoscaling in deploy against real metrics.
+package monitoring
