@@ -109,6 +109,7 @@ func (r *reader) runOf(row row) (time.Duration, error) {
 }
 
 func (r *reader) timeBetween(row row, order string) (time.Duration, error) {
+	const mostSkew = 5 * time.Second // the start can be from the database's clock, and the end from a worker's
 	start, startErr := r.started.momentIn(order, r.started.text(row))
 	end, endErr := r.run.momentIn(order, r.run.text(row))
 	run := end.Sub(start)
@@ -118,8 +119,9 @@ func (r *reader) timeBetween(row row, order string) (time.Duration, error) {
 	switch {
 	case startErr != nil || endErr != nil:
 		return 0, cmp.Or(startErr, endErr)
-	case run < 0 || run > longest/100:
-		return 0, fmt.Errorf("a run can't last from %s to %s: correct the row", shown(r.started.text(row)), shown(r.run.text(row)))
+	case run < -mostSkew || run > longest/100:
+		return 0, fmt.Errorf("a run can't last from %s to %s: correct the row, or pass --run", shown(r.started.text(row)), shown(r.run.text(row)))
 	}
-	return run, nil
+	r.skew = max(r.skew, -run)
+	return max(0, run), nil
 }

@@ -20,8 +20,10 @@ type column struct {
 
 	date *column // has the day, if this column only has the time of day
 
-	pointMayGroup bool   // 1.234 can be a whole number
-	lastLayout    string // of a time
+	summed        time.Duration // the period of a count from CloudWatch
+	rateUnit      string        // as in splitCount
+	pointMayGroup bool          // 1.234 can be a whole number
+	lastLayout    string        // of a time
 }
 
 // These patterns are for the result of column.words.

@@ -15,6 +15,7 @@ type countUnit struct {
 	per     time.Duration // set for a rate
 	window  time.Duration // that a query has averaged over
 	isTotal bool
+	isGuess bool // a name such as "enqueued" fits a rate just as well
 }
 
 func (u countUnit) String() string {
@@ -38,7 +39,9 @@ var (
 	rateName  = regexp.MustCompile(`(?i)(?:/ ?|\bper )(s|sec|second|m|min|minute|h|hr|hour)\b`)
 	perSecond = regexp.MustCompile(`\b([rqtm]ps|publish rate)\b`) // Amazon MQ has a PublishRate
 
-	totalName = regexp.MustCompile(`\b(total|cumulative|counter)\b`)
+	numberName   = regexp.MustCompile(`\b(count|cnt|n|num|number)\b`)
+	sumStatistic = regexp.MustCompile(`\bSum (\d+)\b`)
+	totalName    = regexp.MustCompile(`\b(total|cumulative|counter)\b`)
 	// lengthName matches the gauges of Asynq, RabbitMQ, Amazon MQ and SQS. Despite its name, Asynq's enqueued_total is one.
 	lengthName = regexp.MustCompile(`\b(depth|size|length|backlog|pending|ready|unack\w*|visible|consumers?|lag|latency)\b|` +
 		`asynq tasks enqueued total|\bqueue messages$`)
@@ -56,6 +59,15 @@ func namedRate(name string) time.Duration {
 		}
 	}
 	return 0
+}
+
+// summedPeriod returns the period in a full label such as "NumberOfMessagesSent Sum 60", or 0 if that can't be a sum of new jobs.
+func summedPeriod(label string) time.Duration {
+	sum, words := sumStatistic.FindStringSubmatch(label), wordsOf(label)
+	if sum == nil || lengthName.MatchString(words) || finishedName.MatchString(words) || runName.MatchString(words) {
+		return 0
+	}
+	return unitOf(sum[1] + "s")
 }
 
 // findUnit works out what the numbers mean. A wrong guess can be off by a factor of 60 or more, so it asks unless the
@@ -78,6 +90,9 @@ func (s *series) findUnit(chosen string, isCloudWatch bool) (u countUnit, err er
 	case lengthName.MatchString(words) || name == "MessageCount":
 		return u, fmt.Errorf("%s seems to have the length of a queue, which doesn't say how many jobs arrived: "+
 			"export a count of new jobs, or pass --count-unit if it is one", s.title())
+	case s.column.rateUnit != "" && s.column.rateUnit[0] != '/':
+		return u, fmt.Errorf("the unit %s in %s is not clear: export the numbers without formatting, or pass --count-unit s "+
+			"or --count-unit min if they are jobs per second or minute", s.column.rateUnit, s.title())
 	case isPlainQuery && call[1] != "increase":
 		u.per = time.Second
 		return u, nil
@@ -95,7 +110,8 @@ func (s *series) findUnit(chosen string, isCloudWatch bool) (u countUnit, err er
 	// CloudWatch shows the average unless you choose the sum, and the average of single messages is 1.
 	mayBeAverage := slices.ContainsFunc(s.points, func(p reading) bool { return p.value != math.Round(p.value) && !s.isRounded }) ||
 		(isCloudWatch && !slices.ContainsFunc(s.points, func(p reading) bool { return p.value > 1 }))
-	if countName.MatchString(words) && !mayBeTotal && !mayBeAverage {
+	if !mayBeTotal && (s.column.summed > 0 || (countName.MatchString(words) && !mayBeAverage)) {
+		u.isGuess = s.column.summed == 0 && !numberName.MatchString(words)
 		return u, nil
 	}
 	return u, fmt.Errorf("the meaning of the numbers in %s is not clear: pass --count-unit with row if each is the number "+

@@ -15,7 +15,8 @@ import (
 func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 	var spans []span
 	var names, meanings []string
-	missing, repeated, isFinished := 0, 0, false
+	missing, repeated, start := 0, 0, slices.Min(r.due)
+	var unseen float64 // the first values of running totals that begin later than the file
 	for _, s := range r.sortedSeries() {
 		unit, err := s.findUnit(r.CountUnit, r.time.name == cloudWatchTime)
 		if err != nil {
@@ -36,7 +37,10 @@ func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 		}
 		spans, missing, all.Interval = append(spans, own...), missing+gaps, max(all.Interval, step, unit.window)
 		names, meanings = append(names, cmp.Or(s.label, s.column.name, s.column.label())), append(meanings, unit.String())
-		isFinished = isFinished || s.countsFinished()
+		r.doubtSeries(all, s, unit, step)
+		if unit.isTotal && r.due[s.points[0].row] > start+step && len(r.series.byKey) > 1 {
+			unseen += s.points[0].value
+		}
 	}
 	missing = max(missing, len(r.due)-r.series.readings) // the first and the last rows can be blank too
 	if r.interval(-1) == 0 {
@@ -53,10 +57,6 @@ func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 	all.note(len(names) == 1, "The numbers in %s are taken as %s.", someOf(names), meaning)
 	all.note(len(names) > 1, "The numbers of %d series (%s) are taken as %s, and added up, so this is for workers that serve them all.",
 		len(names), someOf(names), meaning)
-	if isFinished {
-		all.Missing = "This file seems to count finished jobs, which hides any burst that your workers couldn't keep up with. " +
-			"Export the jobs that arrived instead."
-	}
 	all.note(all.Interval > 0, "The jobs arrive at random within each interval. If they really arrive together, as they do "+
 		"from cron, you need more slots: pass --interval 0.")
 	all.note(missing > 0, "%s a value, so any burst in that time is missing.",
@@ -65,12 +65,36 @@ func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 	if first, err = spread(spans, all); err == nil && all.Runs != nil {
 		all.note(true, "The run times are random, with the averages in %s.", r.run.title())
 	}
+	all.doubt(unseen > float64(len(all.Due))/100, "This answer leaves out %s jobs that new series had already counted "+
+		"when they first appeared. To include them, export the sum of the series.", words.Grouped(int(unseen)))
 	return first, err
+}
+
+// doubtSeries records why a series may not show the jobs as they arrived.
+func (r *reader) doubtSeries(all *Jobs, s *series, unit countUnit, step time.Duration) {
+	if s.countsFinished() {
+		all.Missing = "This file seems to count finished jobs, which hides any burst that your workers couldn't keep up with. " +
+			"Export the jobs that arrived instead."
+	} else if unit.isGuess && step > time.Second {
+		all.Missing = fmt.Sprintf("This answer is far too low if %s has jobs per second. In that case, pass --count-unit s, "+
+			"and if it has the jobs of each interval, confirm that with --count-unit row.", s.column.title())
+	}
+	// Between two scrapes, Prometheus repeats the last value, so all jobs seem to arrive in the step of the next scrape.
+	var rises []time.Duration
+	for i := 1; unit.isTotal && i < len(s.points); i++ {
+		if s.points[i].value > s.points[i-1].value {
+			rises = append(rises, r.due[s.points[i].row])
+		}
+	}
+	g := gridOf(rises)
+	all.doubt(all.Doubts == nil && r.Interval == "" && g.isOfChart() && g.isRegular && g.usual >= 2*step && g.usual <= longestScrape,
+		"The running total only rises every %s. If that is your scrape interval, this answer is too high: pass --interval %[1]s, "+
+			"and otherwise --interval %s.", short(g.usual), short(step))
 }
 
 // stepOf returns the length of the intervals of a series.
 func (r *reader) stepOf(s *series, unit countUnit) (time.Duration, error) {
-	if given := r.interval(0); given > 0 {
+	if given := cmp.Or(r.interval(0), s.column.summed); given > 0 {
 		return given, nil
 	}
 	times := make([]time.Duration, len(s.points))

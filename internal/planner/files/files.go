@@ -41,6 +41,9 @@ type Jobs struct {
 	// Missing says why the file can hide a large part of the traffic. It is usually empty.
 	Missing string
 
+	// Doubts has the other guesses that could change the answer, each with the flag that settles it.
+	Doubts []string
+
 	// If the counts add up to more than MaxRows, Due only has the jobs of the busiest Periods, and Minutes has the number
 	// of jobs in each minute of the whole file.
 	Periods []Period
@@ -53,6 +56,12 @@ type Period struct{ From, To time.Duration }
 func (j *Jobs) note(applies bool, format string, values ...any) {
 	if applies {
 		j.Notes = append(j.Notes, fmt.Sprintf(format, values...))
+	}
+}
+
+func (j *Jobs) doubt(applies bool, format string, values ...any) {
+	if applies {
+		j.Doubts = append(j.Doubts, fmt.Sprintf(format, values...))
 	}
 }
 
@@ -109,6 +118,7 @@ type reader struct {
 	rows       int
 	skipped    int // rows without a time
 	unreadable unreadable
+	skew       time.Duration // the most by which a run has ended before it began
 
 	// Until some date shows whether the day or the month comes first, due assumes the day.
 	ifMonthFirst []time.Duration

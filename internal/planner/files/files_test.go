@@ -131,7 +131,7 @@ func TestTimesOfRunsGetAWarning(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]bool{"started_at": true, "finishedAt": true, "scheduled_start": false, "time": false} {
 		jobs, err := Read(strings.NewReader(name+",run_s\n1772616600,1\n"), "jobs.csv", Format{})
-		if err != nil || strings.Contains(fmt.Sprint(jobs.Notes), "hides their bursts") != want {
+		if err != nil || strings.Contains(fmt.Sprint(jobs.Doubts), "hides their bursts") != want {
 			t.Errorf("%s: %+v, %v", name, jobs, err)
 		}
 	}

@@ -13,8 +13,8 @@ type grid struct {
 	isRegular bool          // most gaps are the usual one, give or take the delay of a scrape
 }
 
-// A chart has at least this many steps, and Prometheus rarely scrapes more often than this.
-const fewestGaps, shortestScrape = 4, 10 * time.Second
+// A chart has at least this many steps, and Prometheus rarely scrapes more or less often than this.
+const fewestGaps, shortestScrape, longestScrape = 4, 10 * time.Second, 2 * time.Minute
 
 func (g grid) isOfChart() bool { return g.gaps >= fewestGaps && g.usual >= shortestScrape }
 

@@ -41,15 +41,17 @@ func (r *reader) listJobs(all *Jobs) (first time.Duration) {
 	for i, j := range jobs {
 		all.Due[i] = j.due - first
 	}
-	all.note((r.time.is(laterName) || r.time.is(startName)) && !r.time.is(arrivalName),
-		"If that is when the jobs ran, it hides their bursts, and you need more slots: export when they were enqueued.")
+	all.doubt((r.time.is(laterName) || r.time.is(startName)) && !r.time.is(arrivalName) && r.TimeColumn == "",
+		"If %s is when the jobs ran, it hides their bursts, and you need more slots: pass --time-column with the time "+
+			"at which they were enqueued.", r.time.title())
 	r.fillRuns(all, jobs)
 	r.spreadRounded(all)
 	if spare := where(r.unexplained, func(c *column) bool { return c != r.run && c != r.started }); len(spare) > 0 {
 		all.Missing = fmt.Sprintf("This file's times are evenly spaced, like those of a chart, but each row was taken as one job. "+
 			"If %s has numbers of jobs, pass --count-column %d, and otherwise --count-unit none.", spare[0].title(), spare[0].index+1)
 	} else if r.mayCount != nil {
-		all.note(true, "Each row is taken as one job. If %s is a number of jobs, pass it as --count-column.", r.mayCount.title())
+		all.doubt(true, "Each row is taken as one job. If %s is a number of jobs, pass it as --count-column, "+
+			"and otherwise pass --count-unit none.", r.mayCount.title())
 	}
 	if len(r.queues) > 1 {
 		all.note(true, "The file has several queues (%s), and this is for workers that serve them all. "+
@@ -61,10 +63,10 @@ func (r *reader) listJobs(all *Jobs) (first time.Duration) {
 // fillRuns sets the run times. A job that doesn't have one borrows that of another.
 func (r *reader) fillRuns(all *Jobs, jobs []job) {
 	var known []time.Duration
-	zeros := 0
+	zeros, seconds := 0, 0.0
 	for _, j := range jobs {
 		if j.run >= 0 {
-			known = append(known, j.run)
+			known, seconds = append(known, j.run), seconds+j.run.Seconds()
 		}
 		if j.run == 0 {
 			zeros++
@@ -81,10 +83,14 @@ func (r *reader) fillRuns(all *Jobs, jobs []job) {
 	}
 	if r.started != nil {
 		all.note(true, "Each run lasts from column %s to column %s.", r.started.label(), r.run.label())
-		all.note(2*zeros > len(known), "Most runs start and end at the same time, so if these times are rounded, pass --run.")
+		isSkewed := r.skew.Seconds() > 0.05*seconds/float64(len(known))
+		all.doubt(isSkewed, "Some runs end up to %s before they start, so your clocks differ, and the run times may be too short: "+
+			"pass their average as --run.", r.skew)
+		all.doubt(!isSkewed && 2*zeros > len(known), "Most runs start and end at the same time, so if these times are rounded, pass --run.")
 	} else {
 		all.note(true, "The run times are from %s.", r.run.title())
-		all.note(r.run.is(latencyName) && r.RunColumn == "", "If that is the wait in the queue, or includes it, pass --run instead.")
+		all.doubt(r.run.is(latencyName) && r.RunColumn == "", "The run times are taken from %s. If it includes the wait in "+
+			"the queue, pass --run instead, and otherwise confirm it with --run-column.", r.run.title())
 	}
 	all.note(len(known) < len(jobs), "%s filled in from other rows.",
 		words.Count(len(jobs)-len(known), "missing run time was", "missing run times were"))

@@ -35,6 +35,7 @@ func findLayout(sample []line, f Format) (*layout, error) {
 	columns := make([]*column, l.width)
 	for i := range columns {
 		c := &column{index: i, name: row{cells: t.header}.cell(i), pointMayGroup: t.separator == ";"}
+		c.summed = summedPeriod(t.fullLabels.cell(i))
 		c.takeSample(t.rows)
 		c.decimal, columns[i] = cmp.Or(f.Decimal, decimalOf(c.sample)), c
 	}

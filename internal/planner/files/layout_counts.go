@@ -109,7 +109,7 @@ func (c *column) isNamedCount() bool {
 // isSurelyCount is false for names such as total or sent, which a single job can have too.
 func (c *column) isSurelyCount() bool {
 	return slices.Contains([]string{"count", "cnt", "jobs", "tasks", "job count", "task count"}, c.words()) ||
-		metricName.MatchString(c.name) || c.shownRate() > 0
+		metricName.MatchString(c.name) || c.shownRate() > 0 || c.summed > 0
 }
 
 // repeats reports whether the values of a column can name a few series, unlike an id or a payload.

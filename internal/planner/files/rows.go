@@ -122,10 +122,11 @@ func closingQuote(text string) int {
 
 // table is the first rows of a file, as one separator splits them.
 type table struct {
-	separator string
-	header    []string // nil if there is none
-	rows      []row
-	width     int
+	separator  string
+	header     []string // nil if there is none
+	fullLabels row      // what CloudWatch says about each series
+	rows       []row
+	width      int
 }
 
 // findTable tries each separator, and takes the one that gives the most regular table.
@@ -188,6 +189,11 @@ func split(sample []line, separator string) table {
 	const mostTitles = 20
 	for i := 0; i < min(mostTitles, len(t.rows)-1) && !isValue(t.rows[i].cells[0]); i++ {
 		names, next := t.rows[i], t.rows[i+1]
+		if next.cells[0] == "Full label" {
+			t.fullLabels = next
+			i++
+			continue
+		}
 		// A chart's series can be named after an address or a status code.
 		isChart := slices.Contains([]string{grafanaTime, cloudWatchTime}, names.cells[0]) && isValue(next.cells[0])
 		if (isChart || !hasValue(names)) && hasValue(next) && 2*filled(names.cells) >= filled(t.rows[len(t.rows)-1].cells) {

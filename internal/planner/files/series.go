@@ -112,7 +112,7 @@ func (r *reader) spansOf(s *series, unit countUnit, step time.Duration) (spans [
 		}
 		s.dropFalseZeros()
 	}
-	largest := s.largestRise()
+	largest, given := s.largestRise(), r.interval(0)
 	for i, p := range s.points {
 		at := r.due[p.row]
 		next := span{Period{at, at + step}, p.value, -1}
@@ -129,7 +129,7 @@ func (r *reader) spansOf(s *series, unit countUnit, step time.Duration) (spans [
 			continue
 		case unit.isTotal:
 			before := s.points[i-1]
-			next.Period, next.jobs = Period{r.due[before.row], at}, p.value-before.value
+			next.Period, next.jobs = Period{min(r.due[before.row], at-given), at}, p.value-before.value
 			// A counter starts again at 0 after a restart. But a sum of several counters only loses a part of its value
 			// then, and the rest isn't new work.
 			if next.jobs < 0 && p.value <= largest {
