@@ -1,7 +1,7 @@
 // Package sizing calculates how many worker slots a backlog needs, and when it will be cleared. For relays that run
 // without a window, it also calculates the queue lease, which is how long a message may wait in the queue before the
 // relay sends it again. The commands "bridge size" and "bridge simulate" give you the same answers, so you only need
-// this package to get them in Go, for example to test your settings. docs/lease-sizing.md explains the model.
+// this package to get them in Go, for example to test your settings. docs/sizing-models.md explains the model.
 //
 //	load := sizing.NewLoad(28_000)
 //	load.Workers, load.Run = 20, time.Second

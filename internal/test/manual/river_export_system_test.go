@@ -24,7 +24,7 @@ INSERT INTO river_job (kind, args, max_attempts, state, scheduled_at, attempted_
 SELECT 'mail', '{}', 5, 'completed', now() - interval '1h', now() - interval '2s', now() FROM generate_series(1, 90);
 INSERT INTO river_job (kind, args, max_attempts, scheduled_at)
 SELECT 'mail', '{}', 5, now() + interval '1h' * sign(n - 10.5) FROM generate_series(1, 20) AS n`)
-	block := regexp.MustCompile("(?s)(psql .*?)\nbridge ([^\n]*)").FindStringSubmatch(textOf(t, docs+"lease-sizing.md"))
+	block := regexp.MustCompile("(?s)(psql .*?)\nbridge ([^\n]*)").FindStringSubmatch(textOf(t, docs+"sizing-files.md"))
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", block[1])
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "DATABASE_URL="+url)
 	if out, err := cmd.CombinedOutput(); err != nil {
