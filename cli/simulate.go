@@ -271,7 +271,7 @@ func (a *app) readArrivals(cmd *cobra.Command, f *simulateFlags) error {
 			return fmt.Errorf("%s counts more than the %s deliveries that a simulation can have: use a part of it, or bridge size",
 				f.arrivalsFrom, words.Grouped(files.MaxRows))
 		}
-		s.DueAt, s.RunTimes, f.notes = jobs.Due, jobs.Runs, jobs.Notes
+		s.DueAt, s.RunTimes, f.notes = jobs.Due, jobs.Runs, append(jobs.Notes, jobs.Doubts...)
 		if jobs.Missing != "" {
 			f.notes = append(f.notes, jobs.Missing)
 		}

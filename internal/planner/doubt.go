@@ -27,9 +27,28 @@ func (p *Replay) lacksWork() bool { return p.trace.Missing != "" }
 
 func (p *Replay) isDoubtful() bool { return p.Today != nil && p.Today.Disagrees }
 
-// doubt returns the most serious reason not to rely on the answer, or "". Missing work comes first, because it also
-// explains why a replay doesn't match what happened.
+// doubt returns the first line of an answer that may be wrong, or "".
 func (p *Replay) doubt() string {
+	return strings.TrimSpace(strings.Join(p.trace.Doubts, " ") + " " + p.mainDoubt())
+}
+
+// otherReading says what a file needs if the guess about its rounding is wrong.
+func (p *Replay) otherReading() string {
+	needs := "no number of slots is enough"
+	if p.other.Needed > 0 {
+		needs = "you need " + slotsText(p.other.Needed)
+	}
+	if p.trace.Interval > 0 {
+		return fmt.Sprintf("This answer assumes that the file's times are rounded. If the jobs really arrive together, as they do "+
+			"from cron, %s: pass --interval 0, and otherwise --interval %s.", needs, Span(p.trace.Interval))
+	}
+	return fmt.Sprintf("This answer assumes that the jobs arrive together, as they do from cron. If the file's times are only "+
+		"rounded, %s: pass --interval %s, and otherwise --interval 0.", needs, Span(p.other.trace.Interval))
+}
+
+// mainDoubt returns the most serious reason not to rely on the answer, or "". Missing work comes first, because it also
+// explains why a replay doesn't match what happened.
+func (p *Replay) mainDoubt() string {
 	switch {
 	case p.lacksWork():
 		return p.trace.Missing
@@ -40,9 +59,11 @@ func (p *Replay) doubt() string {
 		}
 		return fmt.Sprintf("Don't rely on this answer: the measured %s wait%s was %s, but the replay gives %s for %s.",
 			p.percentile(), since, About(p.Today.Measured), About(p.Today.Replayed), p.todaysWorkers())
+	case p.other != nil && p.other.Needed != p.Needed:
+		return p.otherReading()
 	case p.trace.Interval > 0:
-		return fmt.Sprintf("This file can't show bursts shorter than %s, so you may need more slots than it suggests.",
-			Span(p.trace.Interval))
+		return fmt.Sprintf("This file can't show bursts shorter than %s, so you may need more slots than it suggests. "+
+			"If the jobs of each interval arrive together, as they do from cron, pass --interval 0.", Span(p.trace.Interval))
 	case p.Needed == 0 && p.limited.Rules.MaxEvents > 1 && p.Growth > 1:
 		return "Don't rely on this answer: the replay has to estimate how full the calls of " + p.limited.Name +
 			" were, so they may have more room for growth than it assumes."
@@ -103,7 +124,7 @@ func Inconclusive(r *Report) string {
 	case p != nil && p.question.Wait == 0 && p.trace.HasRecent: // only the current load is checked
 	case p == nil || p.lacksWork():
 		if !r.TooFewSlots() && r.Verdict != TooShort { // more work would only make these worse
-			return "some of the work is missing from the history or the file"
+			return "some of the work may be missing from the history or the file"
 		}
 	case p.question.Wait == 0:
 	case p.isDoubtful() && !p.isToday() && p.makesUpForMiss(p.LongWait): // a plan that has room for the difference
@@ -111,6 +132,8 @@ func Inconclusive(r *Report) string {
 		return "the replay doesn't match the measured wait"
 	case p.question.Load.Workers == 0 && !p.misses():
 		return "there is nothing to check: pass the slots that you have as --slots"
+	case p.other != nil && p.other.misses() && !p.misses():
+		return "the result depends on whether the file's times are rounded: pass --interval"
 	}
 	return ""
 }

@@ -120,7 +120,11 @@ func (req Request) replay(trace *replay.Trace, running Workers) (*Replay, error)
 	if !req.gives("rate-limit") {
 		q.Load.RateLimit = 0 // and the receivers' own limits
 	}
-	return newReplay(q, trace, cmp.Or(req.Growth, 1), running)
+	p, err := newReplay(q, trace, cmp.Or(req.Growth, 1), running)
+	if err == nil && trace.Other != nil {
+		p.other, err = newReplay(q, trace.Other, p.Growth, running)
+	}
+	return p, err
 }
 
 // combine adds a replay to the report for the current load, which is nil for a file.

@@ -51,6 +51,7 @@ type Replay struct {
 	question Question
 	trace    *replay.Trace
 	demand   *replay.Demand
+	other    *Replay // of trace.Other
 	worstAt  float64
 	limited  replay.Receiver
 	tooEarly bool // the replay disagrees, but today's workers haven't had enough deliveries yet

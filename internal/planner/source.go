@@ -59,7 +59,11 @@ func FromFile(name string, jobs *files.Jobs, q Question) (Source, error) {
 
 func traceOf(jobs *files.Jobs) *replay.Trace {
 	t := replay.FromTimes(jobs.Start, jobs.Due, jobs.Runs)
-	t.Notes, t.Missing, t.Interval = jobs.Notes, jobs.Missing, jobs.Interval.Seconds()
+	t.Notes, t.Doubts, t.Missing, t.Interval = jobs.Notes, jobs.Doubts, jobs.Missing, jobs.Interval.Seconds()
+	if jobs.OtherDue != nil {
+		t.Other = replay.FromTimes(jobs.Start, jobs.OtherDue, jobs.Runs)
+		t.Other.Interval = (jobs.Rounding - jobs.Interval).Seconds()
+	}
 	if jobs.Minutes != nil {
 		var periods []replay.Period
 		for _, period := range jobs.Periods {

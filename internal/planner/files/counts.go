@@ -57,8 +57,7 @@ func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 	all.note(len(names) == 1, "The numbers in %s are taken as %s.", someOf(names), meaning)
 	all.note(len(names) > 1, "The numbers of %d series (%s) are taken as %s, and added up, so this is for workers that serve them all.",
 		len(names), someOf(names), meaning)
-	all.note(all.Interval > 0, "The jobs arrive at random within each interval. If they really arrive together, as they do "+
-		"from cron, you need more slots: pass --interval 0.")
+	all.note(all.Interval > 0, "The jobs arrive at random within each interval.")
 	all.note(missing > 0, "%s a value, so any burst in that time is missing.",
 		words.Count(missing, "interval doesn't have", "intervals don't have"))
 	all.note(repeated > 0, "%s the time of another one, and both were counted.", words.Count(repeated, "row has", "rows have"))

@@ -38,6 +38,10 @@ type Jobs struct {
 	// Interval is set if the file only has counts or rounded times. Bursts that are shorter than this can't be seen.
 	Interval time.Duration
 
+	// If the times may or may not have been rounded to multiples of Rounding, OtherDue is the reading that Due doesn't use.
+	Rounding time.Duration
+	OtherDue []time.Duration
+
 	// Missing says why the file can hide a large part of the traffic. It is usually empty.
 	Missing string
 

@@ -15,7 +15,7 @@ var withoutSeconds = regexp.MustCompile(`(?:^|[ T])\d\d?:\d\d(?:$|[^:\d])`)
 // jobs of a minute would all arrive at once, and seem to need many times the slots.
 //
 // But jobs from cron really do arrive at once, and spreading those would advise too few slots. So the times stay as they
-// are if the file looks like a schedule, and in both cases a note says how to ask for the other reading.
+// are if the file looks like a schedule, and in both cases the planner also gets the other reading.
 func (r *reader) spreadRounded(all *Jobs) {
 	g, jobs := gridOf(all.Due), len(all.Due)
 	times := g.gaps + 1
@@ -27,26 +27,31 @@ func (r *reader) spreadRounded(all *Jobs) {
 	case r.Interval != "":
 		all.Interval = r.interval(0)
 	case onTheMinute && (isSchedule || g.divisor > time.Minute):
+		all.Rounding, all.OtherDue = g.divisor, spreadOver(g.divisor, all.Due)
 		all.note(true, "The jobs arrive in groups that are whole minutes apart, as they do from cron. If the export has only "+
 			"rounded their times, this answer is too high: pass --interval %s.", short(g.divisor))
 	case onTheMinute:
-		all.Interval = time.Minute
+		all.Interval, all.Rounding, all.OtherDue = time.Minute, time.Minute, all.Due
 		all.note(true, "The times are whole minutes, so each minute's jobs (%s on average) were spread over it at random. "+
 			"If they really arrive together, as they do from cron, you need more slots: pass --interval 0.", words.Grouped(jobs/times))
 	case g.divisor == time.Second && g.usual == time.Second && times >= fewestSeconds && jobs >= busySecond*times:
-		all.Interval = time.Second
+		all.Interval, all.Rounding, all.OtherDue = time.Second, time.Second, all.Due
 		all.note(true, "The times are whole seconds, so each second's jobs were spread over it at random. "+
 			"If they really arrive together, pass --interval 0.")
 	}
-	if all.Interval == 0 {
-		return
+	if all.Interval > 0 {
+		all.Due = spreadOver(all.Interval, all.Due)
 	}
-	// The jobs of one time are already in random order, so they can keep their run times.
-	random := rand.New(rand.NewPCG(2, 2))
-	for i := range all.Due {
-		all.Due[i] += time.Duration(random.Int64N(int64(all.Interval)))
+}
+
+// spreadOver returns new times. The jobs of one time are already in random order, so they can keep their run times.
+func spreadOver(interval time.Duration, rounded []time.Duration) []time.Duration {
+	random, due := rand.New(rand.NewPCG(2, 2)), slices.Clone(rounded)
+	for i := range due {
+		due[i] += time.Duration(random.Int64N(int64(interval)))
 	}
-	slices.Sort(all.Due)
+	slices.Sort(due)
+	return due
 }
 
 // endsHaveSeconds reports whether the export kept the seconds in another column, so that it hasn't rounded the times.

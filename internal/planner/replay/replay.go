@@ -41,12 +41,15 @@ type Trace struct {
 
 	// Interval is set if a file only has counts or rounded times. Its jobs are spread over intervals of this length.
 	Interval float64
+	// Other is the other way to read a file whose times may have been rounded. Only one of the two has an Interval.
+	Other *Trace
 
 	Lane          string    // empty for a file
 	SharesWorkers bool      // with other lanes
 	SlotsSince    time.Time // when the lane's newest worker started
 	WorkerSlots   []int     // of each of the lane's running workers
 	Notes         []string  // on how a file was read
+	Doubts        []string  // the guesses about a file that could change the answer
 
 	stalls []stall // those of the outages in which nothing ran
 }
