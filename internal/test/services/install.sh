@@ -85,8 +85,8 @@ install_servers() {
 }
 
 # install_tools installs what only the system tests and the race detector need: the servers that single tests start,
-# the C compiler, Spin, promtool, which tests the alerts, the part of Chromium that needs no screen, mariadb-dump for
-# the restores, and psql, Python and NATS for the examples.
+# the C compiler, Spin, Prometheus for alerts and queries, the part of Chromium that needs no screen, mariadb-dump for
+# the restores, and psql, curl, Python and NATS for the examples.
 install_tools() {
 	local want=()
 	has_postgres || want+=(postgresql)
@@ -95,7 +95,8 @@ install_tools() {
 	command -v pgbouncer >/dev/null || [ -x /usr/sbin/pgbouncer ] || want+=(pgbouncer)
 	has_compiler || want+=(gcc libc6-dev)
 	command -v spin >/dev/null || want+=(spin)
-	command -v promtool >/dev/null || want+=(prometheus)
+	{ command -v promtool && command -v prometheus; } >/dev/null || want+=(prometheus)
+	command -v curl >/dev/null || want+=(curl)
 	command -v psql >/dev/null || want+=(postgresql-client)
 	command -v nats-server >/dev/null || [ -x /usr/sbin/nats-server ] || want+=(nats-server)
 	command -v python3 >/dev/null || want+=(python3)
