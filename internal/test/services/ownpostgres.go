@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,6 +14,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill/internal/test/process"
 )
 
 // OwnPostgres starts a PostgreSQL for this test, with one empty database. Committed data
@@ -37,7 +38,7 @@ func newPostgres(t testing.TB) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	account, err := postgresAccount()
+	account, err := process.PostgresAccount()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,27 +102,4 @@ func postgresBin() (string, error) {
 		return "", fmt.Errorf("initdb is not installed: run make services as root, or apt-get install postgresql")
 	}
 	return filepath.Dir(path), nil
-}
-
-// postgresAccount returns the user postgres if the test runs as root, and otherwise nil.
-func postgresAccount() (*syscall.Credential, error) {
-	if os.Getuid() != 0 {
-		return nil, nil
-	}
-	account, err := user.Lookup("postgres")
-	if err != nil { // only Debian's package creates that user
-		account, err = user.Lookup("daemon")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("PostgreSQL does not run as root: %w", err)
-	}
-	uid, err := strconv.ParseUint(account.Uid, 10, 32)
-	if err != nil {
-		return nil, err
-	}
-	gid, err := strconv.ParseUint(account.Gid, 10, 32)
-	if err != nil {
-		return nil, err
-	}
-	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
 }

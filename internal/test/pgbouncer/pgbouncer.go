@@ -1,0 +1,111 @@
+// Package pgbouncer runs a PgBouncer on loopback, for tests and benchmarks.
+package pgbouncer
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/test/loopback"
+	"github.com/waybill-go/waybill/internal/test/process"
+)
+
+// DefaultConnections is PgBouncer's own default for the size of a pool.
+const DefaultConnections = 20
+
+// Config describes a PgBouncer for all databases of a server.
+type Config struct {
+	Postgres    string // the server's URL
+	Mode        string // transaction or session
+	Connections int    // to the server, for each database and user
+	Dir         string // an empty folder, which the user postgres must be able to reach if you are root
+}
+
+// Start returns the URL that leads through PgBouncer, once that accepts connections.
+func (c Config) Start() (pooled string, stop func(), err error) {
+	target, err := url.Parse(c.Postgres)
+	if err != nil || (target.Scheme != "postgres" && target.Scheme != "postgresql") || target.Port() == "" {
+		return "", nil, errors.New("PgBouncer needs the postgres:// URL of its server, with a port")
+	}
+	through := *target
+	if through.Host, err = loopback.Reserve(); err != nil {
+		return "", nil, err
+	}
+	cmd, err := c.command(target, through.Port())
+	if err != nil {
+		return "", nil, err
+	}
+	p, err := process.Start(cmd)
+	if err != nil {
+		return "", nil, err
+	}
+	for began := time.Now(); time.Since(began) < 2*time.Minute && !p.Wait(20*time.Millisecond); {
+		if conn, err := net.Dial("tcp", through.Host); err == nil {
+			conn.Close()
+			return through.String(), p.Kill, nil
+		}
+	}
+	p.Kill()
+	return "", nil, fmt.Errorf("PgBouncer did not start: %s", p.Log())
+}
+
+// command writes the configuration, and returns the command that uses it.
+func (c Config) command(target *url.URL, port string) (*exec.Cmd, error) {
+	program, err := findProgram()
+	if err != nil {
+		return nil, err
+	}
+	account, err := process.PostgresAccount() // PgBouncer refuses to run as root too
+	if err != nil {
+		return nil, err
+	}
+	config, users := filepath.Join(c.Dir, "pgbouncer.ini"), filepath.Join(c.Dir, "users")
+	password, _ := target.User.Password()
+	err = errors.Join(
+		os.WriteFile(users, fmt.Appendf(nil, "%s %s\n", quoted(target.User.Username()), quoted(password)), 0o600),
+		os.WriteFile(config, fmt.Appendf(nil, settings, target.Hostname(), target.Port(), port, users, c.Mode, c.Connections), 0o600),
+	)
+	if account != nil {
+		for _, file := range []string{c.Dir, users, config} {
+			err = errors.Join(err, os.Chown(file, int(account.Uid), int(account.Gid)))
+		}
+	}
+	cmd := exec.Command(program, config)
+	// Linux shares the processors between sessions, so busy tests can't starve a server that has its own.
+	cmd.Dir, cmd.SysProcAttr = c.Dir, &syscall.SysProcAttr{Credential: account, Setsid: true}
+	return cmd, err
+}
+
+const settings = `[databases]
+* = host=%s port=%s
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = %s
+unix_socket_dir =
+auth_type = scram-sha-256
+auth_file = %s
+pool_mode = %s
+default_pool_size = %d
+max_client_conn = 500
+server_tls_sslmode = disable
+`
+
+// quoted quotes a word for PgBouncer's list of users.
+func quoted(word string) string { return `"` + strings.ReplaceAll(word, `"`, `""`) + `"` }
+
+// findProgram also searches Debian's folder, because it may not be in the PATH.
+func findProgram() (string, error) {
+	for _, name := range []string{"pgbouncer", "/usr/sbin/pgbouncer"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("pgbouncer is not installed: run make test-system as root, or apt-get install pgbouncer")
+}
