@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
@@ -19,24 +20,30 @@ func (l Load) Idle(ctx context.Context, s system.System) (Sample, error) {
 		if err != nil {
 			return nil, err
 		}
-		options, err := redis.ParseURL(l.Redis)
-		if err != nil {
-			return nil, errors.New("the URL of Redis is not valid")
-		}
-		client := redis.NewClient(options)
-		defer client.Close()
-		var before, after Sample
+		var sample Sample
 		err = during(ctx, app.Serve, func(ctx context.Context) (err error) {
-			sleep(ctx, l.Length*6/5)
-			if before, err = r.requests(ctx, client); err != nil {
-				return err
-			}
-			sleep(ctx, l.Length)
-			after, err = r.requests(ctx, client)
+			sample, err = r.idleRequests(ctx, l.Length)
 			return err
 		})
-		return growth(before, after, l.Length.Seconds()), err
+		return sample, err
 	})
+}
+
+func (r *run) idleRequests(ctx context.Context, length time.Duration) (Sample, error) {
+	options, err := redis.ParseURL(r.Redis)
+	if err != nil {
+		return nil, errors.New("the URL of Redis is not valid")
+	}
+	client := redis.NewClient(options)
+	defer client.Close()
+	sleep(ctx, length*6/5)
+	before, err := r.requests(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	sleep(ctx, length)
+	after, err := r.requests(ctx, client)
+	return growth(before, after, length.Seconds()), err
 }
 
 // requests returns the totals so far. On PostgreSQL it connects to another database, so that it is not counted.

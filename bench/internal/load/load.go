@@ -3,7 +3,8 @@
 // application.go and idle.go measure any system as an application uses it. lane.go, throughput.go
 // and latency.go measure Waybill's relay and worker with each queue. mysql.go has what differs on MySQL.
 // shop.go follows each task of an outbox to its handler, and history.go does that beside the old events of fill.go.
-// fleet.go measures many processes, each of which runs replica.go. waits.go measures how soon jobs start on several workers.
+// fleet.go measures many processes, each of which runs replica.go. waits.go measures how soon jobs start on several workers,
+// and pooler.go how soon they start behind PgBouncer.
 package load
 
 import (
@@ -27,7 +28,8 @@ type Load struct {
 
 	Jobs      int
 	Slots     int
-	Replicas  int               // processes in Fleet
+	Replicas  int               // in Fleet and Lone
+	Pooled    bool              // the replicas of Lone connect through PgBouncer
 	Work      time.Duration     // of one job
 	Delay     time.Duration     // of each answer of the database and Redis
 	Length    time.Duration     // of a measurement of latency or of an idle system

@@ -41,7 +41,7 @@ func (r *run) addDelay() (err error) {
 func (n *network) proxy(cleanup *scratch.Cleanup, server string) (string, error) {
 	u, err := url.Parse(server)
 	if err != nil || u.Port() == "" {
-		return "", errors.New("delay answers: the URLs of the database and Redis need a host and a port")
+		return "", errors.New("delay answers: the URLs of the servers need a host and a port")
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -41,6 +41,7 @@ const (
 	BusyP99         Figure = "busy_p99_ms"
 	OthersP99       Figure = "others_p99_ms"
 	Messages        Figure = "messages_per_job"
+	KeyIdle         Figure = "key_idle_ms"
 	Unstarted       Figure = "jobs_not_started"
 )
 

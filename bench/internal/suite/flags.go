@@ -23,7 +23,7 @@ type config struct {
 	runs                  int
 	slots                 []int
 	steady, latency, idle time.Duration
-	phase, fleet          time.Duration
+	phase, fleet, pooler  time.Duration
 	history               int
 	profile               string
 	json                  bool
@@ -32,7 +32,7 @@ type config struct {
 }
 
 const defaultCases = "steady,fire,through,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal," +
-	"table,network,history,mysql,waits"
+	"table,network,history,mysql,waits,pooler"
 
 func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
 	c := &config{slots: []int{laneSlots}, base: load.Load{
@@ -54,6 +54,7 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 	flags.DurationVar(&c.idle, "idle", 10*time.Second, "how long the case idle counts requests, or 0 for none")
 	flags.DurationVar(&c.phase, "phase", 3*time.Second, "duration of a run of the table cases, or 0 for none")
 	flags.DurationVar(&c.fleet, "fleet", time.Minute, "how long the processes of the fleet cases are idle; their jobs take two thirds of that")
+	flags.DurationVar(&c.pooler, "pooler", time.Minute, "how long the pooler cases add lone jobs, or 0 for no such case")
 	flags.DurationVar(&c.base.Delay, "delay", 0, "delay each answer of the database and Redis by this `time`, as a network does")
 	flags.IntVar(&c.history, "history", 1_000_000, "old `events` in the history cases, or 0 for no such case")
 	flags.BoolVar(&c.base.NoWindow, "no-window", false, "enqueue all due deliveries at once, in the cases latency, ideal and backends")
@@ -64,9 +65,9 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 		return nil, err
 	case flags.NArg() > 0:
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
-	case c.runs < 1 || min(c.base.Jobs, c.history) < 0 || min(c.steady, c.latency, c.idle, c.phase, c.fleet, c.base.Delay) < 0:
-		return nil, errors.New("-runs must be at least 1, and -n, -history, -steady, -latency, -idle, -phase, -fleet and -delay " +
-			"must not be negative")
+	case c.runs < 1 || min(c.base.Jobs, c.history) < 0 || min(c.steady, c.latency, c.idle, c.phase, c.fleet, c.pooler, c.base.Delay) < 0:
+		return nil, errors.New("-runs must be at least 1, and -n, -history, -steady, -latency, -idle, -phase, -fleet, -pooler " +
+			"and -delay must not be negative")
 	case c.waits.workers < 0 || c.waits.slots < 0 || c.waits.slots == 1: // a single slot can't be shared with a job that hangs
 		return nil, errors.New("-workers must be at least 1, and -worker-slots at least 2")
 	case c.base.Postgres == "" || c.base.MySQL == "" || c.base.Redis == "" || c.base.AMQP == "":

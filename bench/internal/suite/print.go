@@ -22,7 +22,7 @@ var columns = []column{
 	{load.Connections, "connections", 0}, {load.SlowClaims, "claims/job, 1/s", 1}, {load.Claims, "claims/job", 1},
 	{load.DatabaseCPU, "DB CPU µs/job", 0},
 	{load.WAL, "WAL B/job", 0}, {load.Pages, "page B/job", 0}, {load.P50, "p50 ms", 1}, {load.P99, "p99 ms", 1},
-	{load.Transactions, "transactions/s", 1}, {load.RedisCommands, "Redis commands/s", 1},
+	{load.KeyIdle, "key idle ms", 1}, {load.Transactions, "transactions/s", 1}, {load.RedisCommands, "Redis commands/s", 1},
 	{load.Statements, "statements/s", 1},
 	{load.BusyP99, "busy p99 ms", 0}, {load.OthersP99, "others' p99 ms", 0}, {load.Messages, "messages/job", 2},
 	{load.Unstarted, "not started", 0},

@@ -27,12 +27,13 @@ func TestShortRuns(t *testing.T) {
 		args, cases string
 		comparisons int
 	}{
-		{"-slots 4 -no-window -phase 0 -history 0 -seed 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
+		{"-slots 4 -no-window -phase 0 -history 0 -seed 0 -pooler 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
 			"network-table network-ordered mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 35},
 		{"-cases table,mysql-table -phase 200ms -delay 1ms", "table-asynq-full table-asynq-steady table-rabbitmq-full table-rabbitmq-steady " +
 			"mysql-table-asynq-full mysql-table-asynq-steady mysql-table-rabbitmq-full mysql-table-rabbitmq-steady", 12},
 		{"-cases history,mysql-history -history 2500", "history mysql-history", 6},
 		{"-cases fleet-3,fleet-mysql-3 -fleet 300ms", "fleet-3 fleet-mysql-3", 0},
+		{"-cases pooler -pooler 2s", "pooler-pgbouncer pooler-direct", 22},
 		{"-backends", "backends-rate backends-latency", 1},
 		{"-cases local-10,latency -only river,waybill-asynq -payloads " + file(t, "{}\r\n\n[1]"), "local-10 latency", 0},
 	} {

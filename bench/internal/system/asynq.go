@@ -16,7 +16,7 @@ import (
 )
 
 // Asynq is plain Asynq. Its enqueue is not part of the transaction.
-var Asynq = System{Name: "asynq", Open: func(_ context.Context, e *Env) (Instance, error) {
+var Asynq = System{Name: "asynq", OutsideTx: true, Open: func(_ context.Context, e *Env) (Instance, error) {
 	app, err := newAsynqApp(e)
 	if err != nil {
 		return Instance{}, err

@@ -24,6 +24,22 @@ var AsynqLane = System{Name: "waybill-asynq", Open: func(ctx context.Context, e 
 	return openBridge(ctx, e, e.Redis)
 }}
 
+// RiverLane is Fire and bridge.Run with River, in the store's database.
+var RiverLane = System{Name: "waybill-river", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	queueURL := "river+" + e.Pool.Config().ConnString()
+	if !e.Migrated {
+		if _, err := wire.MigrateQueue(ctx, wire.QueueOptions{URL: queueURL, Logger: log}); err != nil {
+			return Instance{}, err
+		}
+	}
+	return openBridge(ctx, e, queueURL)
+}}
+
+// RabbitLane is Fire and bridge.Run with RabbitMQ.
+var RabbitLane = System{Name: "waybill-rabbitmq", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	return openBridge(ctx, e, e.AMQP)
+}}
+
 // PlainSQL writes the two rows of Fire with the simplest statement. It runs no jobs.
 var PlainSQL = System{Name: "plain-sql", Open: func(ctx context.Context, e *Env) (Instance, error) {
 	_, err := e.OpenStore(ctx, waybill.NewRegistry())
@@ -44,7 +60,7 @@ func openBridge(ctx context.Context, e *Env, queueURL string) (Instance, error) 
 	if e.Ordered {
 		options.Flow = &waybill.Flow{Ordered: true, Key: waybill.KeyOf(Order.Kind)}
 	}
-	waybill.On(reg, "job", func(context.Context, Order) error { e.Job(); return nil }, options)
+	waybill.On(reg, "job", func(_ context.Context, o Order) error { e.handleOrder(o); return nil }, options)
 	st, err := e.OpenStore(ctx, reg)
 	if err != nil {
 		return Instance{}, err

@@ -35,6 +35,20 @@ var RabbitOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context
 	}, err
 }}
 
+// RabbitMQ is plain RabbitMQ. It publishes each message at once, and waits for its confirm.
+var RabbitMQ = System{Name: "rabbitmq", OutsideTx: true, Open: func(_ context.Context, e *Env) (Instance, error) {
+	channel, err := e.channel()
+	if err != nil {
+		return Instance{}, err
+	}
+	return Instance{
+		Add: func(ctx context.Context, _ pgx.Tx, o Order) error {
+			return publish(ctx, channel, e.Name, []amqp.Publishing{publishing(o)})
+		},
+		Serve: func(context.Context) error { return nil }, // Subscribe has started the consumer
+	}, errors.Join(channel.Confirm(false), e.Subscribe())
+}}
+
 // These publish from memory on one channel. They wait for confirms after each message, or after 500.
 var (
 	ConfirmEach    = System{Name: "confirm-each", Open: openPublisher(1), Slow: true}

@@ -39,9 +39,13 @@ var River = System{Name: "river", Open: func(ctx context.Context, e *Env) (Insta
 
 func serveRiver(ctx context.Context, e *Env) error {
 	workers := river.NewWorkers()
-	river.AddWorker(workers, river.WorkFunc(func(context.Context, *river.Job[Order]) error { e.Job(); return nil }))
+	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[Order]) error { e.handleOrder(job.Args); return nil }))
+	cooldown := time.Millisecond
+	if e.Untuned {
+		cooldown = river.FetchCooldownDefault
+	}
 	client, err := river.NewClient(riverpgxv5.New(e.Pool), &river.Config{
-		Workers: workers, Logger: log, FetchCooldown: time.Millisecond,
+		Workers: workers, Logger: log, FetchCooldown: cooldown,
 		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: e.Slots}},
 	})
 	if err != nil {

@@ -21,6 +21,8 @@ type System struct {
 	Name string
 	Open func(context.Context, *Env) (Instance, error)
 	Slow bool // by default it gets a tenth of the jobs
+
+	OutsideTx bool // Add ignores its transaction, so an application would call it after the commit
 }
 
 // Instance is a System in one run.
@@ -43,10 +45,11 @@ type Env struct {
 	NotifyEach  bool   // the rate is low, so a producer may notify for each job
 	Job         func() // the body of every handler
 
-	Receive   func(payload []byte) // if set, the handlers of Asynq and RabbitMQ call it before Job
+	Receive   func(payload []byte) // if set, the handlers call it before Job
 	Acks      bool                 // the consumer of RabbitMQ acknowledges each message after Job
 	TaskCheck time.Duration        // the TaskCheckInterval of Asynq's server
-	Ordered   bool                 // all jobs of Local and AsynqOutbox have one ordered key
+	Ordered   bool                 // all jobs of bridge.Run and AsynqOutbox have one ordered key
+	Untuned   bool                 // River's workers keep their default fetch cooldown
 
 	Migrated bool   // another process has created the tables
 	Claimed  func() // if set, it is called for each claim of a relay
@@ -57,6 +60,14 @@ type Env struct {
 func (e *Env) handle(payload []byte) {
 	if e.Receive != nil {
 		e.Receive(payload)
+	}
+	e.Job()
+}
+
+// handleOrder only encodes the order again if someone wants it, because that would count towards the system's CPU time.
+func (e *Env) handleOrder(o Order) {
+	if e.Receive != nil {
+		e.Receive(o.JSON())
 	}
 	e.Job()
 }
