@@ -19,14 +19,11 @@ import (
 // loneGap is the shortest time between two lone jobs. After it, a relay no longer polls quickly because of the earlier one.
 const loneGap = 520 * time.Millisecond
 
-// Lone counts the transactions of idle replicas, and then measures the time from the commit of a lone job to its start.
+// Lone measures the time from the commit of a lone job to its start, and then counts the transactions of the idle
+// replicas. In this order, its cleanup doesn't disturb the last jobs of the systems that run beside it.
 func (l Load) Lone(ctx context.Context, s system.System) (Sample, error) {
 	orders := newLedger()
 	return l.onReplicas(ctx, s, orders.receive, func(ctx context.Context, d *deployment) (Sample, error) {
-		idle, err := d.idleRequests(ctx, l.Length/5)
-		if err != nil {
-			return nil, err
-		}
 		for began := time.Now(); time.Since(began) < l.Length; sleep(ctx, loneGap+rand.N(loneGap)) {
 			id, committed, err := d.placeAnywhere(ctx)
 			if err != nil {
@@ -38,8 +35,9 @@ func (l Load) Lone(ctx context.Context, s system.System) (Sample, error) {
 		if err != nil {
 			return nil, err
 		}
+		idle, err := d.idleRequests(ctx, l.Length/6)
 		p50, p99 := percentiles(latencies)
-		return Sample{P50: p50, P99: p99, Transactions: idle[Transactions]}, nil
+		return Sample{P50: p50, P99: p99, Transactions: idle[Transactions]}, err
 	})
 }
 
@@ -72,7 +70,6 @@ func (l Load) keyIdle(ctx context.Context, s system.System) (Sample, error) {
 		jobs.count()
 	}
 	return l.onReplicas(ctx, s, work, func(ctx context.Context, d *deployment) (Sample, error) {
-		sleep(ctx, l.Length/10) // the replicas find out whether they get notifications
 		for range l.Jobs {
 			if _, _, err := d.placeAnywhere(ctx); err != nil {
 				return nil, err
@@ -117,7 +114,7 @@ func (l Load) onReplicas(
 		}
 		r.network.delay.Store(int64(delay))
 		err = during(ctx, system.Together(serve...), func(ctx context.Context) (err error) {
-			sleep(ctx, time.Second)
+			sleep(ctx, time.Second+l.Length/10) // the replicas find out whether they get notifications
 			sample, err = f(ctx, d)
 			return err
 		})
