@@ -22,10 +22,11 @@ const DefaultConnections = 20
 
 // Config describes a PgBouncer for all databases of a server.
 type Config struct {
-	Postgres    string // the server's URL
-	Mode        string // transaction or session
-	Connections int    // to the server, for each database and user
-	Dir         string // an empty folder, which the user postgres must be able to reach if you are root
+	Postgres    string   // the server's URL
+	Mode        string   // transaction or session
+	Connections int      // to the server, for each database and user
+	Dir         string   // an empty folder, which the user postgres must be able to reach if you are root
+	More        []string // further lines of the configuration
 }
 
 // Start returns the URL that leads through PgBouncer, once that accepts connections.
@@ -68,9 +69,10 @@ func (c Config) command(target *url.URL, port string) (*exec.Cmd, error) {
 	}
 	config, users := filepath.Join(c.Dir, "pgbouncer.ini"), filepath.Join(c.Dir, "users")
 	password, _ := target.User.Password()
+	text := fmt.Sprintf(settings, target.Hostname(), target.Port(), port, users, c.Mode, c.Connections) + strings.Join(c.More, "\n")
 	err = errors.Join(
 		os.WriteFile(users, fmt.Appendf(nil, "%s %s\n", quoted(target.User.Username()), quoted(password)), 0o600),
-		os.WriteFile(config, fmt.Appendf(nil, settings, target.Hostname(), target.Port(), port, users, c.Mode, c.Connections), 0o600),
+		os.WriteFile(config, []byte(text+"\n"), 0o600),
 	)
 	if account != nil {
 		for _, file := range []string{c.Dir, users, config} {

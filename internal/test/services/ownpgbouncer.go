@@ -23,9 +23,10 @@ func OwnPgBouncer(t testing.TB, postgresURL string) string {
 }
 
 // OwnLargePgBouncer is OwnPgBouncer with PgBouncer's default number of connections, which is enough for several processes.
-func OwnLargePgBouncer(t testing.TB, postgresURL string) string {
+// Each of the settings is a line of its configuration.
+func OwnLargePgBouncer(t testing.TB, postgresURL string, settings ...string) string {
 	t.Helper()
-	return ownPgBouncer(t, postgresURL, "transaction", pgbouncer.DefaultConnections)
+	return ownPgBouncer(t, postgresURL, "transaction", pgbouncer.DefaultConnections, settings...)
 }
 
 // OwnSessionPgBouncer is OwnPgBouncer in session mode. Each client has its own connection to
@@ -35,10 +36,10 @@ func OwnSessionPgBouncer(t testing.TB, postgresURL string) string {
 	return ownPgBouncer(t, postgresURL, "session", 50)
 }
 
-func ownPgBouncer(t testing.TB, postgresURL, mode string, connections int) (pooled string) {
+func ownPgBouncer(t testing.TB, postgresURL, mode string, connections int, settings ...string) (pooled string) {
 	t.Helper()
 	bubble.Require(t)
-	config := pgbouncer.Config{Postgres: postgresURL, Mode: mode, Connections: connections, Dir: ownDir(t)}
+	config := pgbouncer.Config{Postgres: postgresURL, Mode: mode, Connections: connections, Dir: ownDir(t), More: settings}
 	var stop func()
 	var err error
 	bubble.Outside(t, func() { pooled, stop, err = config.Start() })
