@@ -35,7 +35,7 @@ func TestAGuessAboutAFileIsInTheFirstLine(t *testing.T) {
 			{scheduled, "--slots 30 --wait 1h", 0, "Run 1 worker"}, // both readings need one slot
 			// These runs only overlap with those of the next minute if they are spread.
 			{file("scheduled_at,run_s", "59", 10), "--slots 10", 6, "--interval 1m"},
-			{file("Time,enqueued", "120", 1), "--slots 10 --run 1s", 6, "--count-unit s"},
+			{file("Time,enqueued", "120", 1), "--slots 10 --run 1s", 0, "--count-unit s"},
 			{file("Time,enqueued", "120", 1), "--slots 10 --run 1s --count-unit row", 0, "--interval 0"},
 			{file("started_at,run_s", "1", 1), "--slots 10", 0, "--time-column"},
 		} {

@@ -75,7 +75,7 @@ func (r *reader) doubtSeries(all *Jobs, s *series, unit countUnit, step time.Dur
 		all.Missing = "This file seems to count finished jobs, which hides any burst that your workers couldn't keep up with. " +
 			"Export the jobs that arrived instead."
 	} else if unit.isGuess && step > time.Second {
-		all.Missing = fmt.Sprintf("This answer is far too low if %s has jobs per second. In that case, pass --count-unit s, "+
+		all.doubt(all.Doubts == nil, "This answer is far too low if %s has jobs per second. In that case, pass --count-unit s, "+
 			"and if it has the jobs of each interval, confirm that with --count-unit row.", s.column.title())
 	}
 	// Between two scrapes, Prometheus repeats the last value, so all jobs seem to arrive in the step of the next scrape.
