@@ -24,7 +24,7 @@ func TestStatusNamesAnIdleTransactionThatBlocksFire(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			bubble.WallClock(t)
-			db, reg := open(t, stores.Options{Conns: 8, Namespace: "shop"}), waybill.NewRegistry()
+			db, reg := open(t, stores.Options{Conns: 12, Namespace: "shop"}), waybill.NewRegistry()
 			reg.Add(waybill.Receiver{
 				Key: "ledger", Event: "posted", Run: func(context.Context, *waybill.Delivery) error { return nil },
 				Options: waybill.Options{Flow: &waybill.Flow{
@@ -51,11 +51,22 @@ func TestStatusNamesAnIdleTransactionThatBlocksFire(t *testing.T) {
 			}
 			harmless := waybill.Event{Name: "viewed", Payload: []byte("{}")}
 			blocking := []any{waybill.Event{Name: "posted", Payload: []byte("{}")}, waybill.Envelope{Event: harmless, DedupeKey: "7"}}
-			for _, event := range append([]any{harmless}, blocking...) {
+			for _, event := range blocking {
 				_, tx := db.Begin(st)
 				if _, err := st.Fire(t.Context(), waybill.FromSQL(tx), event); err != nil {
 					t.Fatal(err)
 				}
+			}
+			// One of these waits for the other, but for the application's own row.
+			db.Exec(`CREATE TABLE idle_stock (id int PRIMARY KEY)`)
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			for range 2 {
+				_, tx := db.Begin(st)
+				if _, err := st.Fire(ctx, waybill.FromSQL(tx), harmless); err != nil {
+					t.Fatal(err)
+				}
+				go tx.ExecContext(ctx, `INSERT INTO idle_stock VALUES (1)`)
 			}
 			await(false)
 			time.Sleep(15 * time.Second)

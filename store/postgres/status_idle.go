@@ -25,7 +25,8 @@ WITH idle AS MATERIALIZED (
 SELECT state_change + ` + clockOffsetSQL + `, ` + sessionNameSQL + `, pid
   FROM idle JOIN firing USING (pid)
  WHERE (has_ordered_key AND state_change < transaction_timestamp() - interval '1 minute')
-    OR pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM firing)
+    OR pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_catalog.pg_stat_activity
+                WHERE wait_event_type = 'Lock' AND query ~ 'flow_lock|event_id_seq')
  ORDER BY state_change LIMIT 1`
 
 // sessionNameSQL describes a row of pg_stat_activity.
