@@ -34,7 +34,7 @@ func PoolerHints(b *read.Backlog, lanes ...*read.Lane) []string {
 	if slowToRestart {
 		parts = append(parts, "Waybill can't tell when a worker is killed, as is usual behind a pooler or proxy, so its jobs would wait "+
 			"up to 5 minutes; to cut that to 80 seconds, call SetDefaultLease(80 * time.Second) on your registry, "+
-			"or add \"default_lease: 80s\" to your receivers file")
+			"or add \"default_lease: 80s\" to your receivers file (OnTx receivers need a Lease of their own)")
 	}
 	if len(slowToStart) > 0 {
 		advice := "connect a relay directly to the database, or poll more often with --poll 200ms or the option Poll"
