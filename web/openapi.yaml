@@ -420,6 +420,11 @@ components:
                   type: boolean
               due:
                   type: integer
+              hints:
+                  description: what a connection pooler costs the lane, and what to set
+                  type: array
+                  items:
+                      type: string
               lane:
                   type: string
               limits:
@@ -2036,6 +2041,9 @@ components:
           type: object
           required: [drain, size, stalled, waiting]
           properties:
+              built_in_lease:
+                  description: BuiltInLease reports that some of the worker's receivers have a lease of 5 minutes because nobody has chosen one.
+                  type: boolean
               cancels:
                   description: Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
                   type: boolean
@@ -2216,6 +2224,9 @@ components:
                   type: array
                   items:
                       type: string
+              unwoken:
+                  description: Unwoken reports that new deliveries wait for the default poll, because a pooler drops their notifications and the relay's own process hasn't fired any.
+                  type: boolean
               waiting:
                   description: how many do
                   type: integer
@@ -2472,6 +2483,11 @@ components:
                   type: boolean
               due:
                   type: integer
+              hints:
+                  description: what a connection pooler costs the lane, and what to set
+                  type: array
+                  items:
+                      type: string
               lane:
                   type: string
               limits:
