@@ -420,11 +420,9 @@ components:
                   type: boolean
               due:
                   type: integer
-              hints:
+              hint:
                   description: what a connection pooler costs the lane, and what to set
-                  type: array
-                  items:
-                      type: string
+                  type: string
               lane:
                   type: string
               limits:
@@ -2483,11 +2481,9 @@ components:
                   type: boolean
               due:
                   type: integer
-              hints:
+              hint:
                   description: what a connection pooler costs the lane, and what to set
-                  type: array
-                  items:
-                      type: string
+                  type: string
               lane:
                   type: string
               limits:

@@ -51,8 +51,8 @@ func (r *Report) Paragraphs() [][]string {
 	for _, receiver := range r.Receivers {
 		all = append(all, receiver.lines())
 	}
-	if r.Live != nil && len(r.Live.Hints) > 0 {
-		all = append(all, []string{"Hint: " + strings.Join(r.Live.Hints, ". ") + "."})
+	if r.Live != nil && r.Live.Hint != "" {
+		all = append(all, []string{"Hint: " + r.Live.Hint + "."})
 	}
 	return all
 }
