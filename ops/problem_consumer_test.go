@@ -82,11 +82,13 @@ func (m *team) start(copies int, run func(context.Context) error) (stop func()) 
 	return stop
 }
 
-func (m *team) startRelay() (stop func()) {
+func (m *team) startRelay() { m.startRelayOf(waybill.DefaultLane) }
+
+func (m *team) startRelayOf(lane string) {
 	st := sqlitetest.FewPolls(slowLookups{m.Store}, 3*time.Second)
-	r, err := relay.New(relay.Config{Store: st, Backend: m, Poll: 5 * time.Second, Logger: slog.New(slog.DiscardHandler)})
+	r, err := relay.New(relay.Config{Store: st, Backend: m, Lane: lane, Poll: 5 * time.Second, Logger: slog.New(slog.DiscardHandler)})
 	m.must(err)
-	return m.start(1, r.Run)
+	m.start(1, r.Run)
 }
 
 // startWorker starts a worker that gets no messages without consume.
@@ -190,6 +192,18 @@ func TestConnectedWorkersAreNotBlamed(t *testing.T) {
 		m.watch(280*time.Second, lacks, "late")
 		watch(m, 6*time.Minute)
 		contains(m.T, m.problems(), "crm is late", "busy with your own jobs")
+	})
+	teamTest(t, "busy before a quiet lane's first message", quick, waybill.Options{Lane: "crm"}, func(m *team) {
+		m.startRelay()
+		m.startRelayOf("crm")
+		w, _ := m.startWorker()
+		stop := m.consume(w)
+		m.send("crm", 1)
+		time.Sleep(20 * time.Second)
+		stop()
+		m.send("crm", 1)
+		m.send("mail", 1)
+		watch(m, 3*time.Minute)
 	})
 	teamTest(t, "paused and resumed", quick, none, func(m *team) {
 		m.pause(store.PauseRequest{Lane: "default", For: 3 * time.Minute})
@@ -296,6 +310,19 @@ func TestLongRunsThatDoNoHarmGetNoLimit(t *testing.T) {
 			m.watch(50*time.Second, lacks, "slots_held")
 		})
 	}
+}
+
+func TestRunsOfTheirUsualLengthDontHang(t *testing.T) {
+	t.Parallel()
+	teamTest(t, "exports", endsAfter(4*time.Minute, nil), waybill.Options{}, func(m *team) {
+		m.startAll()
+		m.send("crm", 1)
+		time.Sleep(6 * time.Minute)
+		m.send("crm", 10)
+		time.Sleep(10 * time.Second)
+		m.send("mail", 1)
+		m.watch(3*time.Minute, lacks, "slots_held")
+	})
 }
 
 func TestStatusWithoutDeclarationsNamesCLIMain(t *testing.T) {

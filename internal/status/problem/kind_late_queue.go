@@ -76,13 +76,22 @@ func hasOldMessage(s *read.State, r *read.Receiver) bool {
 	return s.WaitsFor(r, read.GraceTime) && s.IsOlder(r.SentSince, read.RestartTime)
 }
 
+// hasBusyConsumer reports whether a worker of the lane doesn't get the messages of a proven link either.
+func hasBusyConsumer(s *read.State, lane string) bool {
+	waitsToo := func(other string) bool { return links.In(s)[other].proven && links.In(s)[other].silent }
+	return slices.ContainsFunc(s.Processes, func(p store.Process) bool {
+		return p.Kind == "worker" && slices.Contains(p.Lanes, lane) && slices.ContainsFunc(p.Lanes, waitsToo)
+	})
+}
+
 // missingMessages finds lanes whose messages don't reach their workers.
 func missingMessages(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, lane := range s.Lanes {
 		l, depth := links.In(s)[lane.Name], s.Queues[lane.Name].Depth
 		slots, busy := s.Slots(lane.Name)
 		isEmpty := depth != nil && depth.Ready != nil && *depth.Ready == 0
-		getsNothing := l.silent && (isEmpty || !l.proven) && 2*busy <= slots // otherwise other lanes may need the slots
+		mayBeBusy := l.proven || hasBusyConsumer(s, lane.Name)
+		getsNothing := l.silent && (isEmpty || !mayBeBusy) && 2*busy <= slots // otherwise other lanes may need the slots
 		waiting := read.Where(open, func(r *read.Receiver) bool {
 			isStuck := busy < slots && !r.BacklogMoves && s.IsOlder(r.QueuedSince, read.PersistentAfter) &&
 				(r.Flow == nil || s.IsOlder(r.SentSince, read.GraceTime))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/share"
 	"github.com/waybill-go/waybill/internal/status/command"
@@ -31,7 +32,11 @@ var crowdings = read.NewFact(func(ctx context.Context, st store.Store, s *read.S
 	hangers := read.Where(s.Receivers, func(r *read.Receiver) bool { return hangs(s, r) })
 	for _, r := range hangers {
 		limit := limitForHanger(s, r, hangers)
-		if limit == 0 {
+		newest, err := st.History(ctx, store.HistoryFilter{Receivers: []string{r.Key}, Limit: 20})
+		if err != nil {
+			return nil, err
+		}
+		if limit == 0 || runsAsUsual(s, r, newest) {
 			continue
 		}
 		c := crowding{limit: limit}
@@ -79,6 +84,13 @@ func hangs(s *read.State, r *read.Receiver) bool {
 	})
 	nothingSucceeds := s.Outcomes(r, read.GraceTime).Succeeded == 0
 	return s.IsOlder(failsSince, time.Minute) || (nothingSucceeds && (shutsOut || isSlow(s, r)))
+}
+
+// runsAsUsual reports whether a receiver's newest runs have all succeeded, and one took about as long as the current ones.
+func runsAsUsual(s *read.State, r *read.Receiver, newest []store.Attempt) bool {
+	hasFailed := func(a store.Attempt) bool { return a.Outcome != string(waybill.Succeeded) }
+	wasAsLong := func(a store.Attempt) bool { return 2*a.EndedAt.Sub(a.TakenAt) > s.Age(r.RunningSince) }
+	return r.Outage.DownSince.IsZero() && !slices.ContainsFunc(newest, hasFailed) && slices.ContainsFunc(newest, wasAsLong)
 }
 
 // waitForSlot returns how long a delivery has been waiting now. With order or limits, only its time in the queue is
