@@ -143,11 +143,12 @@ type Receiver struct {
 }
 
 const (
-	enoughRuns   = 30
-	timeoutRuns  = 3   // a timeout is this many times the longest run
-	timeoutStep  = 30  // seconds
-	longestLease = 120 // seconds; a run whose lease is extended then survives a database switchover of a minute
-	safeLease    = 300 // seconds; the default, which costs nothing after a kill if workers recover quickly
+	enoughRuns    = 30
+	timeoutRuns   = 3   // a timeout is this many times the longest run
+	timeoutStep   = 30  // seconds
+	shortestLease = 80  // seconds; the same as we advise for Registry.SetDefaultLease
+	longestLease  = 120 // seconds; a run whose lease is extended then survives a database switchover of a minute
+	safeLease     = 300 // seconds; the default, which costs nothing after a kill if workers recover quickly
 )
 
 // advise sets Lease and Timeout. Unless all runs were seen, it never shortens them, and so it has to know what they are.
@@ -157,7 +158,7 @@ func (r *Receiver) advise() {
 		return
 	}
 	r.Timeout = r.leastTimeout()
-	if r.Lease = min(r.Timeout, longestLease); r.recoversQuickly {
+	if r.Lease = min(max(r.Timeout, shortestLease), longestLease); r.recoversQuickly {
 		r.Lease = safeLease
 	}
 	r.Lease = max(r.Lease, timeoutStep*(math.Floor(r.Longest/timeoutStep)+1))

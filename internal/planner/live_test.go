@@ -109,7 +109,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 				}
 			},
 			want: []string{
-				"mail: Use a Lease of 30s and a Timeout of 30s.", "report: Use a Lease of 4m30s and a Timeout of 12m.",
+				"mail: Use a Lease of 1m20s and a Timeout of 30s.", "report: Use a Lease of 4m30s and a Timeout of 12m.",
 				"If a worker is killed, its runs then start again within 4m30s. The longest of 30 runs took 4m.",
 				"rare: Waybill needs 30 runs to recommend a Lease and a Timeout, and has seen 1.",
 			},
@@ -142,11 +142,11 @@ func TestAdviceForARunningLane(t *testing.T) {
 
 func TestAdviceKeepsTheDefaultLeaseThatATeamHasChosen(t *testing.T) {
 	reg := waybill.NewRegistry()
-	reg.SetDefaultLease(80 * time.Second)
+	reg.SetDefaultLease(100 * time.Second)
 	reg.Add(waybill.Receiver{Key: "mail", Event: "a", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	m := steady(time.Second, 0, time.Second)
 	for _, m.QuickRecovery = range []bool{false, true} {
-		if got := receiversOf(m, reg, time.Time{})[0]; got.Lease != 80 || got.Timeout != 30 {
+		if got := receiversOf(m, reg, time.Time{})[0]; got.Lease != 100 || got.Timeout != 30 {
 			t.Errorf("quick recovery: %t: got %+v", m.QuickRecovery, got)
 		}
 	}
