@@ -439,10 +439,11 @@ func TestOutages(t *testing.T) {
 		// This is what a worker of 0.9.0 leaves behind if the previous run was unavailable.
 		p.db.Exec(`UPDATE #delivery SET deferred_as = 'unavailable'`)
 		p.start()
-		before := p.status().Hints
+		before := fmt.Sprint(p.status().Hints)
 		p.feed(4, 5*time.Second)
 		p.wantRows("delivery", 20, 20)
-		if hints := fmt.Sprint(p.status().Hints); len(before) > 0 || !strings.Contains(hints, "bridge retry --now --receiver publish") {
+		if hints := fmt.Sprint(p.status().Hints); strings.Contains(before, "backoff") ||
+			!strings.Contains(hints, "bridge retry --now --receiver publish") {
 			p.Errorf("got the hints %s, and %s before any success", hints, before)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/store"
 )
 
 // lockTakenAfter is when a new worker has had the time to take the lock that shows a kill.
@@ -17,12 +18,12 @@ func PoolerHints(b *read.Backlog, lanes ...*read.Lane) []string {
 	var slowToStart, parts []string
 	slowToRestart := false
 	for _, lane := range lanes {
-		isUnwoken := lane.Relays > 0 && slices.ContainsFunc(b.ReceiversOf(lane.Name), func(r *read.Receiver) bool { return r.DonePerMinute > 0 })
+		isUnwoken := lane.Relays > 0
 		for _, p := range b.Processes {
 			switch report := b.Reports[p.ID]; {
 			case !slices.Contains(p.Lanes, lane.Name):
 			case p.Kind == "relay":
-				isUnwoken = isUnwoken && report.Unwoken
+				isUnwoken = isUnwoken && report.Unwoken && hasSucceededSince(b.ReceiversOf(lane.Name), p.StartedAt)
 			case report.BuiltInLease && report.Server == "" && b.IsOlder(p.StartedAt, lockTakenAfter):
 				slowToRestart = true
 			}
@@ -48,4 +49,11 @@ func PoolerHints(b *read.Backlog, lanes ...*read.Lane) []string {
 		return nil
 	}
 	return []string{strings.Join(parts, ". Also, ")}
+}
+
+// hasSucceededSince keeps a new process from getting the hint just because it hasn't had anything to fire yet.
+func hasSucceededSince(receivers []*read.Receiver, since time.Time) bool {
+	return slices.ContainsFunc(receivers, func(r *read.Receiver) bool {
+		return slices.ContainsFunc(r.Tallies, func(t store.Tally) bool { return t.Succeeded > 0 && t.Minute.After(since) })
+	})
 }

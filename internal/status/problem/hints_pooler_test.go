@@ -23,14 +23,14 @@ func TestOneHintNamesWhatAPoolerStillCosts(t *testing.T) {
 		"the team has acted": {},
 		"kills are detected": {worker: store.QueueState{BuiltInLease: true, Server: "1"}},
 		"a new worker":       {worker: builtIn, change: func(s *read.State) { s.Processes[1].StartedAt = noon }},
-		"no work":            {relay: unwoken, change: func(s *read.State) { s.Receivers[0].DonePerMinute = 0 }},
+		"just restarted":     {relay: unwoken, change: func(s *read.State) { s.Processes[0].StartedAt = noon }},
 		"an Outbox":          {relay: unwoken, change: func(s *read.State) { s.Lanes[0].AsynqQueue = "default" }, want: server},
 		"one direct relay": {relay: unwoken, change: func(s *read.State) {
 			s.Processes = append(s.Processes, store.Process{ID: "direct", Kind: "relay", Lanes: []string{"default"}})
 		}},
 	} {
 		s, r := stateOfCRM(flow.Rules{})
-		r.DonePerMinute, s.Lanes = 5, []*read.Lane{{Name: r.Lane, Relays: 1, Workers: 1}}
+		r.Tallies, s.Lanes = []store.Tally{{Minute: noon, Succeeded: 5}}, []*read.Lane{{Name: r.Lane, Relays: 1, Workers: 1}}
 		s.Processes[0].Lanes, s.Processes[1].Lanes = []string{r.Lane}, []string{r.Lane}
 		s.Reports = map[string]store.QueueState{s.Processes[0].ID: c.relay, s.Processes[1].ID: c.worker}
 		if c.change != nil {
