@@ -147,7 +147,7 @@ func explain(rawURL string, config *pgx.ConnConfig, err error) error {
 	case errors.As(err, &certificate):
 		reason, remedy = certificate.Error(), "correct the certificate, or sslmode and sslrootcert in the URL"
 	case errors.Is(err, context.DeadlineExceeded), pgconn.Timeout(err):
-		reason, remedy = "no answer", "check that it runs and that no firewall blocks it"
+		reason, remedy = "no answer", "check that it runs and that no firewall blocks it; if it is a pooler, its pool may be full, so try the database directly"
 	default:
 		reason, remedy = err.Error(), "correct the URL"
 	}

@@ -17,7 +17,7 @@ var poolFullKind = definition{
 		"MySQL, the server has reached `max_connections`, or has been refusing a process's new connections for 15" +
 		" seconds, or `OnTx` receivers have been short of connections for 2 minutes.",
 	Reporters: []reporter{fullPools, fullServer},
-	Remedy: always("Nothing is lost. Raise pool_max_conns, or find out what is holding the connections. "+
+	Remedy: always("Nothing is lost. Raise pool_max_conns (and your pooler's pool size), or find out what is holding the connections. "+
 		"Then check that the problem clears:",
 		command.WatchStatus),
 }
