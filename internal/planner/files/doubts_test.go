@@ -66,7 +66,7 @@ func TestAnUnknownUnitGetsAQuestion(t *testing.T) {
 			}
 		}
 	}
-	for unit, isKnown := range map[string]bool{"req/s": true, "Messages/s": true, "mps": true, "mp/s": false, "keys/s": false, "kb/s": false} {
+	for unit, isKnown := range map[string]bool{"req/s": true, "Messages/s": true, "mps": true, "emails/s": true, "orders/s": true, "morders/s": false, "mp/s": false, "keys/s": false, "kb/s": false} {
 		text := chart("Time,mail\n", "@,%[2]d "+unit+"\n")
 		if _, err := read(text, Format{}); (err == nil) != isKnown || (err != nil && !strings.Contains(err.Error(), "--count-unit")) {
 			t.Errorf("%s: %v", unit, err)
@@ -110,5 +110,16 @@ func TestAWorkersClockCanBeBehind(t *testing.T) {
 	}
 	if got, err := read(header+fmt.Sprintf(job, 1772616610-3600.0), Format{}); err == nil {
 		t.Errorf("with an end in another time zone: %s", got)
+	}
+}
+
+func TestWholeSecondsHaveOneReading(t *testing.T) {
+	t.Parallel()
+	text := "enqueued_at,run_s\n"
+	for i := range 400 {
+		text += fmt.Sprintf("%d,1\n", 1772616600+i/10)
+	}
+	if jobs := mustRead(t, text, Format{}); jobs.Interval != time.Second || jobs.OtherDue != nil {
+		t.Errorf("the interval is %s, and the other reading has %d jobs", jobs.Interval, len(jobs.OtherDue))
 	}
 }

@@ -35,7 +35,7 @@ func (r *reader) spreadRounded(all *Jobs) {
 		all.note(true, "The times are whole minutes, so each minute's jobs (%s on average) were spread over it at random. "+
 			"If they really arrive together, as they do from cron, you need more slots: pass --interval 0.", words.Grouped(jobs/times))
 	case g.divisor == time.Second && g.usual == time.Second && times >= fewestSeconds && jobs >= busySecond*times:
-		all.Interval, all.Rounding, all.OtherDue = time.Second, time.Second, all.Due
+		all.Interval = time.Second
 		all.note(true, "The times are whole seconds, so each second's jobs were spread over it at random. "+
 			"If they really arrive together, pass --interval 0.")
 	}
