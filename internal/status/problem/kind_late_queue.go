@@ -102,6 +102,7 @@ func missingMessages(s *read.State, open []*read.Receiver) (found []Finding) {
 			continue
 		}
 		some, check := "some of their", "Either it loses messages, or a consumer without Waybill's handler reads it too."
+		getsNothing = getsNothing || (l.silent && !l.proven) // their messages vanish, so slots are no excuse
 		if getsNothing {
 			some, check = "any", "Compare that name, the server, and the Redis database, River schema or RabbitMQ virtual host "+
 				"with the workers' settings. Your own consumer also needs Waybill's handler and a free slot."
