@@ -14,7 +14,7 @@ const countDigits = `^([-+]?[\d.,' \x{a0}\x{202f}]*\d(?:[eE][-+]?\d+)?) ?`
 // formattedCount matches a number with the scale and the unit that Grafana adds, as in "1.20 K" or "1.2K ops/s". In any
 // otherRate, we can't tell whether the first letter is a scale: it is one in mp/s, but not in keys/s.
 var (
-	formattedCount = regexp.MustCompile(countDigits + `(K|k|Mil|M|Bil)? ?(?:(?i:ops?|reqs?|c|p|rd|wr|io|evt|rec|rows|e?mails|[^km\W\d][a-z]{4,}s|` + things +
+	formattedCount = regexp.MustCompile(countDigits + `(K|k|Mil|M|Bil)? ?(?:(?i:ops?|reqs?|c|p|rd|wr|io|evt|rec|rows|e?mails|orders|webhooks|notifications|payments|` + things +
 		`)?/(s|sec|m|min|h)|(?:o|c|r|w|m|e|req|io)p([sm])|` + things + `)?$`)
 	otherRate = regexp.MustCompile(countDigits + `(?:(K|k|Mil|M|Bil) )?(\p{Lu}?\p{Ll}+/(?:s|sec|m|min|h))$`)
 )
