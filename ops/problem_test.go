@@ -103,6 +103,7 @@ $ bridge relay --lane crm-lane
 			b.minutes(3, processes()[:2], nothing)
 		}, `no_worker 6
 no worker is running for the lanes crm-lane and mail-lane: 6 deliveries are waiting, the oldest since 00:00:00
+If you run your own consumer, check that it calls Worker.Run.
 Start one:
 $ bridge worker --lane crm-lane,mail-lane
 `},

@@ -123,6 +123,10 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	if last != "" {
 		otherwise = "If that process is still running, check its log for the cause"
 	}
+	consumer := ""
+	if last == "" && l.role == read.Worker && !l.ofOutbox {
+		consumer = "If you run your own consumer, check that it calls Worker.Run."
+	}
 	standby := ""
 	if s.Database.Standby {
 		standby = "You are connected to a standby. Relays and workers need the primary, whose status may be different."
@@ -135,7 +139,7 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	return Finding{
 		Kind: l.kind, Receivers: keys, Explains: keys, Lane: single(lanes), Since: since, Deliveries: deliveries,
 		What:    what + ": " + wait,
-		Details: []string{last, standby, queueError(s, lanes...), program},
+		Details: []string{last, standby, queueError(s, lanes...), consumer, program},
 		Remedy:  remedy, Otherwise: otherwise,
 	}
 }
