@@ -56,7 +56,7 @@ func TestDemoDashboard(t *testing.T) {
 	address := closedPort(t)
 	_, port, _ := net.SplitHostPort(address)
 	stderr, stop := b.start("demo", "--dashboard", "--port", port)
-	poll.Until(t, "the start", func() bool { return strings.Contains(stderr.String(), "charts is made up") })
+	poll.Until(t, "the start", func() bool { return strings.Contains(stderr.String(), "deliveries are made up") })
 	if !strings.Contains(stderr.String(), "http://"+address+"\n") {
 		t.Fatalf("the address %s is missing in: %s", address, stderr)
 	}
