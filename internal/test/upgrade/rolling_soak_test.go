@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-const lastRelease = "74301cee" // 0.10.0
+const lastRelease = "79014ad7" // 0.11.0
 
 const millionSQL = `
 WITH events AS (
@@ -67,8 +67,9 @@ func TestRollingUpgradeOnEachQueue(t *testing.T) {
 	upgradeOnQueues(t, lastRelease, "9", false, "asynq", "river", "local", "rabbitmq")
 }
 
-// The tables are migrated under load, and the rollback follows that.
+// Older tables are migrated under load, and the rollback follows that.
 func TestRollingUpgradeThatSkipsARelease(t *testing.T) {
+	t.Run("0.10.0", func(t *testing.T) { upgradeOnQueues(t, "74301cee", "9", false, "asynq") })
 	t.Run("0.9.0", func(t *testing.T) { upgradeOnQueues(t, "8b2c6d6c", "8", true, "asynq") })
 	t.Run("0.8.0", func(t *testing.T) { upgradeOnQueues(t, "432d472f", release080, true, "asynq") })
 }
