@@ -150,7 +150,7 @@ func receiverCell(key string) string {
 
 func (a *app) printFix(out io.Writer, fix string) {
 	if fix != "" {
-		fmt.Fprintf(out, "next: %s\n", printable(a.named(fix)))
+		fmt.Fprintf(out, "next: %s\n", printable(forPSQL(a.named(fix), a.store)))
 	}
 }
 

@@ -111,7 +111,8 @@ func TestStatusNamesAPreparedTransaction(t *testing.T) {
 	// Its time cannot be changed, so a view hides that of PostgreSQL.
 	server.Exec(`ALTER DATABASE postgres SET search_path = public, pg_catalog`, `CREATE VIEW public.pg_prepared_xacts AS
 		SELECT transaction, gid, database, prepared - interval '10 minutes' AS prepared FROM pg_catalog.pg_prepared_xacts`)
-	b.psql(b.awaitOldTransaction("a prepared transaction"), server.URL)
+	b.store += "&pool_max_conns=20&default_query_exec_mode=cache_describe" // the manual advises these, and psql refuses them
+	b.psql(b.awaitOldTransaction("a prepared transaction"), b.store)
 	b.awaitNoOldTransaction()
 }
 

@@ -137,7 +137,7 @@ func (a *app) printReport(out io.Writer, report *ops.Report) {
 			}
 			fmt.Fprintln(out, number, printable(a.named(line)))
 		}
-		fmt.Fprintln(out, "     ", printable(a.named(p.Fix)))
+		fmt.Fprintln(out, "     ", printable(forPSQL(a.named(p.Fix), a.store)))
 	}
 	for _, warning := range report.Warnings {
 		fmt.Fprintf(out, "\nwarning: %s\n", printable(a.named(warning)))
