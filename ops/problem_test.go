@@ -217,7 +217,7 @@ $ bridge retry --now --receiver crm
 		}, `failing crm crm-lane 2
 2 deliveries to crm have been failing, the oldest since 00:00:00
 POST http://crm.test/hook: connection refused
-See what is failing with ` + "`bridge list --status pending --receiver crm`" + `. Once you have fixed the cause, skip the backoff and retry now:
+See what is failing with ` + "`bridge list --status retrying --receiver crm`" + `. Once you have fixed the cause, skip the backoff and retry now:
 $ bridge retry --now --receiver crm
 `},
 		{"attempts that fail once", func(b *testBundle) {

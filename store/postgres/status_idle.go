@@ -29,8 +29,11 @@ SELECT state_change + ` + clockOffsetSQL + `, ` + sessionNameSQL + `, pid
                 WHERE wait_event_type = 'Lock' AND query ~ 'flow_lock|event_id_seq')
  ORDER BY state_change LIMIT 1`
 
-// sessionNameSQL describes a row of pg_stat_activity.
-const sessionNameSQL = `format('%s, application %s, pid %s', usename, COALESCE(NULLIF(application_name, ''), 'unknown'), pid)`
+// sessionNameSQL describes a row of pg_stat_activity. PgBouncer leaves the name of our own commands on a connection if
+// its next client doesn't set one, and an operator mustn't end that client's transaction in the belief that it is ours.
+const sessionNameSQL = `format('%s, application %s, pid %s', usename,
+       CASE COALESCE(application_name, '') WHEN '' THEN 'unknown' WHEN 'bridge' THEN 'bridge (behind a pooler, maybe another)'
+            ELSE application_name END, pid)`
 
 func (o *operations) addIdleTransaction(ctx context.Context, state *port.Diagnosis) error {
 	read := func(r scan.Row, _ *struct{}) error {

@@ -78,6 +78,11 @@ func TestDatabaseNamesAnOldTransaction(t *testing.T) {
 			found, err = s.Database(t.Context())
 			return err != nil || found.Transaction != ""
 		})
+		run(t, tx, "SET LOCAL application_name = bridge")
+		b.until("our own name is doubted", func() bool {
+			ours, err := s.Database(t.Context())
+			return err == nil && strings.Contains(ours.Transaction, "maybe another")
+		})
 		for st, fix := range map[store.Store]string{
 			struct{ store.Store }{s}: fmt.Sprintf("pg_terminate_backend(%d)", pid),
 			anotherTransaction{s}:    "bridge status --watch",

@@ -181,7 +181,7 @@ func refusals(s *read.State, open []*read.Receiver) (found []Finding) {
 		} else if !s.IsOlder(since, read.PersistentAfter) || r.EndpointsFail {
 			continue
 		}
-		list := command.List(waybill.Pending, r.Key)
+		list := command.List(waybill.Status(stored.Retrying), r.Key)
 		found = append(found, causeOf(r, Finding{
 			Kind: Failing, Since: since, Deliveries: r.Failing(), RetryNow: true,
 			What: what + s.Clock(since), Details: []string{phrase.Brief(reason)},

@@ -78,7 +78,7 @@ func idleTransaction(s *read.State) []Finding {
 	}
 	return []Finding{{
 		Kind: OldTransaction, Since: idle.Since,
-		What: fmt.Sprintf("a transaction has fired an event and then been idle since %s, which blocks every Fire with the same key",
+		What: fmt.Sprintf("a transaction has been idle since %s, and blocks every Fire or Enqueue with the same key or task id",
 			s.Clock(idle.Since)),
 		Details: []string{phrase.Brief(idle.Who)},
 		Remedy:  endTransaction(idle.Holder, "Set "+setting+" for your application, so that the server ends such transactions. "),

@@ -66,7 +66,7 @@ var _ = register([]Incident{{
 		s.fire(3)
 		s.run(succeeded)
 	}),
-	Advice: []Advice{{Command: "list --status pending", Shows: refused.Error}, {Command: "retry --now", Delivers: 2}},
+	Advice: []Advice{{Command: "list --status retrying", Shows: refused.Error}, {Command: "retry --now", Delivers: 2}},
 }, {
 	Kind: problem.Failing, Cause: "without attempts", setups: ordinary, Leaves: problem.Failed,
 	begin:  failForGood,
