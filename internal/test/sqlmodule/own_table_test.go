@@ -105,7 +105,7 @@ func TestReplaceOwnTable(t *testing.T) {
 			t.Errorf("the page does not say %q", text)
 		}
 	}
-	expectText("becomes %d tables", count("pg_tables WHERE schemaname = 'waybill'"))
+	expectText("has %d tables", count("pg_tables WHERE schemaname = 'waybill'"))
 
 	conn := must(amqp091.Dial(broker))
 	defer conn.Close()
@@ -169,12 +169,11 @@ func TestReplaceOwnTable(t *testing.T) {
 	}
 }
 
-// ownTableSection returns the section of the page, and fails unless this file has its Go blocks.
+// ownTableSection returns the page from that section onwards, and fails unless this file has its Go blocks.
 func ownTableSection(t *testing.T) string {
 	t.Helper()
 	page := string(must(os.ReadFile("../../../docs/rabbitmq-outbox.md")))
 	_, section, _ := strings.Cut(page, "## Replace your own outbox table")
-	section, _, _ = strings.Cut(section, "\n## ")
 	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 2 {
 		t.Fatalf("the section has %d examples, want 2", len(blocks))
