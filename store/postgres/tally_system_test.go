@@ -42,7 +42,7 @@ func TestDatabaseNamesAnOldTransaction(t *testing.T) {
 	// A transaction's start can't be changed. This view makes the report an hour older once it has a name.
 	run(t, b.pool, `CREATE VIEW public.pg_stat_activity AS
 		SELECT datname, pid, usename, application_name, backend_type, backend_xid, backend_xmin, wait_event, state,
-		       state_change, xact_start - (application_name = 'monthly report')::int * interval '1 hour' AS xact_start
+		       state_change, xact_start - (application_name IN ('monthly report', 'bridge'))::int * interval '1 hour' AS xact_start
 		  FROM pg_catalog.pg_stat_activity`)
 	t.Cleanup(func() { run(t, b.pool, "DROP VIEW public.pg_stat_activity") })
 	aged := b.pool.Config()
