@@ -116,7 +116,7 @@ func (e *Executor) examine(ctx context.Context, l *lane, state store.Lane) *read
 	for _, declared := range e.registry.Receivers(l.name) {
 		name, r := declared.Key, e.slots.receivers[declared.Key]
 		isPaused := slices.ContainsFunc(state.Pauses, func(p store.Pause) bool { return p.Receiver == name })
-		if r == nil || isPaused || slices.Contains(state.Idle, name) {
+		if r == nil || isPaused || slices.Contains(state.Idle, name) || (state.Queued == 0 && e.isAtItsLimit(ctx, declared)) {
 			continue
 		}
 		var queued []store.Delivery
@@ -126,6 +126,15 @@ func (e *Executor) examine(ctx context.Context, l *lane, state store.Lane) *read
 		found.waiting[r] = append(found.waiting[r], queued...)
 	}
 	return found
+}
+
+// isAtItsLimit reports whether a receiver's pending deliveries are waiting for its own concurrency, rather than for a slot.
+func (e *Executor) isAtItsLimit(ctx context.Context, r *waybill.Receiver) bool {
+	if r.Flow == nil || r.Flow.Limit.Concurrency == 0 || r.Flow.Limit.Concurrency > mostListed {
+		return false
+	}
+	running, _ := e.store.Deliveries(ctx, store.Filter{Receiver: r.Key, Status: waybill.Running, Limit: r.Flow.Limit.Concurrency})
+	return len(running) == r.Flow.Limit.Concurrency
 }
 
 // hasWorkFor reports whether a delivery may be waiting that could start in that room.

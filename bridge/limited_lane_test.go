@@ -1,0 +1,81 @@
+package bridge_test
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/test/stores"
+)
+
+// A backlog that waits for its own limit can't use more slots, so the other lanes mustn't leave it any.
+func TestABacklogBehindALimitLeavesTheSlotsToOtherLanes(t *testing.T) {
+	t.Parallel()
+	for _, queue := range []string{"shared", "local"} {
+		t.Run(queue, func(t *testing.T) {
+			t.Parallel()
+			stores.Each(t, func(t *testing.T, db *stores.Database) {
+				// Each worker has 10 slots, and the limited lane either uses one of them or keeps it as a spare.
+				if used := slotsBesideALimit(t, db, queue); used < 17.5 {
+					t.Errorf("the other lane has used %.1f of 18 slots", used)
+				}
+			}, stores.Options{Shared: true})
+		})
+	}
+}
+
+// slotsBesideALimit returns the average number of runs that a lane with a backlog has on two workers.
+func slotsBesideALimit(t *testing.T, db *stores.Database, queue string) (used float64) {
+	var running atomic.Int64
+	work := func(ctx context.Context, d *waybill.Delivery) error {
+		if d.Receiver == "bulk" {
+			running.Add(1)
+			defer running.Add(-1)
+		}
+		clock.Sleep(ctx, time.Duration(300+rand.New(rand.NewPCG(uint64(d.ID), 0)).IntN(400))*time.Millisecond)
+		return nil
+	}
+	reg, one := waybill.NewRegistry(), &waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}
+	reg.Add(waybill.Receiver{Key: "bulk", Event: "job", Run: work})
+	reg.Add(waybill.Receiver{Key: "crm", Event: "job", Run: work, Options: waybill.Options{Lane: "crm", Flow: one}})
+	ctx, stop := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer stop()
+
+	producer, d := db.Open(reg), dealer{lanes: map[string]*dealtLane{}}
+	if _, err := producer.FireAll(ctx, slices.Repeat([]any{waybill.Event{Name: "job", Payload: []byte("{}")}}, 300)...); err != nil {
+		t.Fatal(err)
+	}
+	for lane := range reg.Lanes() {
+		messages := make(chan waybill.Message, 1000)
+		d.lanes[producer.Info().Queue(lane)] = &dealtLane{messages, []chan waybill.Message{messages}}
+	}
+	for range 2 {
+		st, q := db.Open(reg), backend.TaskBackend(hand{dealer: d})
+		if queue == "local" {
+			q = local.New()
+		}
+		all.Go(func() {
+			if err := bridge.Run(ctx, st, q, bridge.Options{Drain: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	time.Sleep(time.Second)
+	for range 400 {
+		time.Sleep(10 * time.Millisecond)
+		used += float64(running.Load()) / 400
+	}
+	return used
+}
