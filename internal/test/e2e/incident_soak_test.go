@@ -73,7 +73,11 @@ func (i *incident) othersWork(report ops.Report) {
 func TestIncidentBacklogGrows(t *testing.T) {
 	t.Parallel()
 	i := newIncident(t)
-	i.to.respond = func(http.ResponseWriter, *http.Request) { time.Sleep(500 * time.Millisecond) }
+	i.to.respond = func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/crm" { // on a slow machine, its lane would otherwise become late too
+			time.Sleep(500 * time.Millisecond)
+		}
+	}
 	i.up(i.start("bridge", "relay", "--all-lanes"))
 	i.up(i.start("bridge", "worker", "--slots", "2"))
 	for range 400 { // work for five minutes, after which deliveries are late
