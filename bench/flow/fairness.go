@@ -248,7 +248,7 @@ func (b bench) stuck(ctx context.Context) ([]result, error) {
 			if err := p.awaitAcks(ctx, 50); err != nil {
 				return err
 			}
-			if r.Base, err = p.startsPerSecond(ctx, b.scaledTime(3*time.Second)); err != nil {
+			if r.Base, err = p.startsPerSecond(ctx, max(b.scaledTime(3*time.Second), shortest)); err != nil {
 				return err
 			}
 			return p.process(ctx, stuck, func(ctx context.Context) (err error) {
