@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/ops"
 )
 
 // A backlog that waits for its own limit can't use more slots, so the other lanes mustn't leave it any.
@@ -45,9 +46,9 @@ func slotsBesideALimit(t *testing.T, db *stores.Database, queue string) (used fl
 		clock.Sleep(ctx, time.Duration(300+rand.New(rand.NewPCG(uint64(d.ID), 0)).IntN(400))*time.Millisecond)
 		return nil
 	}
-	reg, one := waybill.NewRegistry(), &waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}
+	reg, eight := waybill.NewRegistry(), &waybill.Flow{Limit: waybill.Limit{Concurrency: 8}}
 	reg.Add(waybill.Receiver{Key: "bulk", Event: "job", Run: work})
-	reg.Add(waybill.Receiver{Key: "crm", Event: "job", Run: work, Options: waybill.Options{Lane: "crm", Flow: one}})
+	reg.Add(waybill.Receiver{Key: "crm", Event: "job", Run: work, Options: waybill.Options{Lane: "crm", Flow: eight}})
 	ctx, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -55,6 +56,10 @@ func slotsBesideALimit(t *testing.T, db *stores.Database, queue string) (used fl
 
 	producer, d := db.Open(reg), dealer{lanes: map[string]*dealtLane{}}
 	if _, err := producer.FireAll(ctx, slices.Repeat([]any{waybill.Event{Name: "job", Payload: []byte("{}")}}, 300)...); err != nil {
+		t.Fatal(err)
+	}
+	lower := ops.LimitRequest{Receiver: "crm", LimitValues: ops.LimitValues{Concurrency: new(1)}}
+	if _, err := ops.SetLimit(ctx, producer, lower, ops.Action{}); err != nil {
 		t.Fatal(err)
 	}
 	for lane := range reg.Lanes() {

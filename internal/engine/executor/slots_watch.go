@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/feature/flowrows"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
@@ -130,11 +131,15 @@ func (e *Executor) examine(ctx context.Context, l *lane, state store.Lane) *read
 
 // isAtItsLimit reports whether a receiver's pending deliveries are waiting for its own concurrency, rather than for a slot.
 func (e *Executor) isAtItsLimit(ctx context.Context, r *waybill.Receiver) bool {
-	if r.Flow == nil || r.Flow.Limit.Concurrency == 0 || r.Flow.Limit.Concurrency > mostListed {
+	if r.Flow == nil || r.MaxEvents > 1 { // a call has many running deliveries
 		return false
 	}
-	running, _ := e.store.Deliveries(ctx, store.Filter{Receiver: r.Key, Status: waybill.Running, Limit: r.Flow.Limit.Concurrency})
-	return len(running) == r.Flow.Limit.Concurrency
+	limit, _ := flowrows.TableOf(e.store).Concurrency(ctx, r.Key)
+	if limit <= 0 || limit > mostListed {
+		return false
+	}
+	running, _ := e.store.Deliveries(ctx, store.Filter{Receiver: r.Key, Status: waybill.Running, Limit: limit})
+	return len(running) == limit
 }
 
 // hasWorkFor reports whether a delivery may be waiting that could start in that room.

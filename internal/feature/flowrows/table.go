@@ -138,6 +138,16 @@ func (t Table) Wait(ctx context.Context, receiver, target string) (flow.Wait, er
 	return waitOf(states, rules, held[0], now[0]), nil
 }
 
+// Concurrency returns the limit that is in force for a whole receiver, or 0 if it doesn't have one.
+func (t Table) Concurrency(ctx context.Context, receiver string) (int, error) {
+	if exists, err := t.exists(ctx); !exists {
+		return 0, err
+	}
+	key := named.Args{"receiver": receiver, "key": stored.OwnKey.Time()}
+	rules, err := sqldb.Find(ctx, t.db.PlannedForArgs(), "read the limit of receiver "+receiver, ScanRuleRow, t.sql().rules, key)
+	return RulesOf(rules).Limit.Concurrency, err
+}
+
 // Rate is the rate of a whole receiver.
 type Rate struct {
 	PerSecond float64 // in force; 0 is no limit
