@@ -166,6 +166,10 @@ func isSlow(s *read.State, r *read.Receiver) bool {
 	if !s.WaitsFor(r, 0) || willBeDone(r) || r.IsLimited() || held*2 < int64(slots) {
 		return false
 	}
+	// A row stays running if its outcome can't be recorded, so it only looks like a long run. It is reported as stuck.
+	if slices.ContainsFunc(r.Runs, func(d store.Delivery) bool { return d.LostRuns > 1 && s.IsOlder(d.DueAt, read.PersistentAfter) }) {
+		return false
+	}
 	// After timeouts the oldest deliveries wait for their retries. So their age counts here too.
 	return (s.WaitsFor(r, read.GraceTime) && hasLongRun(s, r)) || (s.Owes(r, read.GraceTime) && timesOut(s, r, held))
 }
