@@ -241,7 +241,7 @@ $ bridge pause --reason 'it is down' --receiver crm
 		}, `failing waybill.rabbitmq 6
 waybill.rabbitmq has been down since 00:00: 6 attempts failed, none succeeded
 400 Bad Request: total must be a number
-6 deliveries failed for good. To list them:
+6 deliveries failed for good. Once you have fixed the cause, retry them with ` + "`bridge retry --now --receiver waybill.rabbitmq`" + `. To list them:
 $ bridge list --status failed --receiver waybill.rabbitmq
 `},
 		{"failing handlers of an Asynq queue", func(b *testBundle) {

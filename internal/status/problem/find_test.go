@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -116,6 +117,38 @@ func TestASeparateLaneIsSuggestedOnlyIfItWouldHelp(t *testing.T) {
 		change(crm, bulk)
 		if hints := (Verdict{}).Hints(s); (len(hints) == 1) != (name == "") {
 			t.Errorf("%s: got %q", name, hints)
+		}
+	}
+}
+
+// A row whose outcome can't be recorded stays running, and a heartbeat can coincide with a few short runs.
+func TestRunsThatLoseTheirOutcomesAreNotSlow(t *testing.T) {
+	for lost, want := range map[int]bool{1: true, 2: false} {
+		s, r := stateOfCRM(flow.Rules{})
+		s.Processes[1].Lanes, s.Processes[1].Slots = []string{"default"}, 2
+		r.Flow, r.Running, r.RunningSince = nil, 1, noon.Add(-time.Minute)
+		r.Waiting, r.Due, r.Ready, r.Oldest, r.WaitsSince = 1, 1, 1, noon.Add(-11*time.Minute), noon.Add(-3*time.Minute)
+		r.Runs = []store.Delivery{{
+			Status: waybill.Running, ClaimedBy: "crm:1:bb", LostRuns: lost,
+			DueAt: r.Oldest, TakenAt: r.RunningSince, LeaseEndsAt: noon.Add(time.Minute),
+		}}
+		if slow, found := isSlow(s, r), stuck(s, s.Receivers); slow != want || slow == (len(found) == 1) {
+			t.Errorf("after %d lost runs, slow is %t, and the stuck deliveries are %v", lost, slow, found)
+		}
+	}
+}
+
+// An Outbox's successes may all be of other task types, and skipping the backoff would then use up the broken one's retries.
+func TestAnOutboxOnlyWorksAgainOnceARetryHasSucceeded(t *testing.T) {
+	for _, c := range []struct {
+		receiver string
+		attempts int
+		want     bool
+	}{{"crm", 1, true}, {"waybill.asynq.default", 1, false}, {"waybill.rabbitmq", 1, false}, {"waybill.asynq.default", 2, true}} {
+		r := &read.Receiver{Key: c.receiver, Tallies: []store.Tally{{Retried: 20, Succeeded: 3}}}
+		r.Newest = slices.Repeat([]store.Attempt{{Outcome: string(waybill.Succeeded), Attempts: c.attempts}}, 3)
+		if got := worksAgain(r); got != c.want {
+			t.Errorf("%s after successes at attempt %d: got %t", c.receiver, c.attempts, got)
 		}
 	}
 }

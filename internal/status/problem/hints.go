@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -40,7 +41,8 @@ func (v Verdict) backoffHints(s *read.State) (hints []string) {
 }
 
 // worksAgain reports whether the last few runs have succeeded after an outage. Bad payloads also fail between
-// successes, but they neither outnumber them nor succeed when they are retried.
+// successes, but they neither outnumber them nor succeed when they are retried. An Outbox's successes may be those of
+// other task types or routes, so only a retry counts there.
 func worksAgain(r *read.Receiver) bool {
 	const inARow = 3
 	successes := r.Newest
@@ -48,7 +50,7 @@ func worksAgain(r *read.Receiver) bool {
 		successes = r.Newest[:i]
 	}
 	wasRetried := func(a store.Attempt) bool { return a.Attempts > 1 }
-	mostlyFailed := func(t store.Tally) bool { return t.Retried >= few && t.Retried > t.Succeeded }
+	mostlyFailed := func(t store.Tally) bool { return t.Retried >= few && t.Retried > t.Succeeded && !stored.OfOutbox(r.Key) }
 	return len(successes) >= inARow && (slices.ContainsFunc(successes, wasRetried) || slices.ContainsFunc(r.Tallies, mostlyFailed))
 }
 

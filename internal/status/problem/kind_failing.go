@@ -136,7 +136,10 @@ func remedyForStreak(r *read.Receiver, k streak, down bool) Remedy {
 	retry := command.RetryNow(r.Key)
 	switch {
 	case k.gaveUp > 0 && stored.OfOutbox(r.Key): // a pause would stop all kinds of tasks
-		return Remedy{Advice: gaveUp + ". To list them:", Command: command.List(waybill.Failed, r.Key)}
+		return Remedy{
+			Advice:  gaveUp + ". Once you have fixed the cause, retry them with `" + retry + "`. To list them:",
+			Command: command.List(waybill.Failed, r.Key),
+		}
 	case k.gaveUp > 0 && down:
 		return Remedy{
 			Advice:  gaveUp + ", and more will follow. Pause the receiver until its destination is back:",
