@@ -291,7 +291,7 @@ func footer(report *ops.Report) string {
 // queuesText says how many messages wait in the queues, or why one does not answer, unless a
 // problem says why.
 func queuesText(report *ops.Report) string {
-	asked, waiting := 0, 0
+	asked, waiting, isUsed := 0, 0, false
 	for _, lane := range report.Lanes {
 		if lane.QueueError != "" {
 			text := "no response from the queue of " + printable(lane.Name)
@@ -304,9 +304,10 @@ func queuesText(report *ops.Report) string {
 		if lane.Queue != nil && lane.Queue.Ready != nil {
 			asked++
 			waiting += *lane.Queue.Ready
+			isUsed = isUsed || waiting > 0 || len(lane.Receivers) > 0
 		}
 	}
-	if asked == 0 {
+	if !isUsed { // a program with only an Outbox has an empty default lane, which says nothing about its tasks
 		return ""
 	}
 	return fmt.Sprintf("%s, %s waiting", plural(asked, "queue", "queues"), plural(waiting, "message", "messages"))

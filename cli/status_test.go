@@ -56,6 +56,20 @@ func incident() *ops.Report {
 	}
 }
 
+// The status can't count an Outbox's messages, and the empty lane that every program has would suggest that none wait.
+func TestStatusOfAnOutboxCountsNoUnusedQueue(t *testing.T) {
+	t.Parallel()
+	unused := &ops.Lane{Name: "default", Queue: &backend.Depth{Ready: new(0)}}
+	report := &ops.Report{Lanes: []*ops.Lane{{Name: "asynq-critical", Receivers: []string{"waybill.asynq.critical"}}, unused}}
+	if got := queuesText(report); got != "" {
+		t.Errorf("got %q for an unused lane", got)
+	}
+	unused.Receivers = []string{"crm"}
+	if got := queuesText(report); got != "1 queue, 0 messages waiting" {
+		t.Errorf("got %q for a lane with a receiver", got)
+	}
+}
+
 func TestPrintStatus(t *testing.T) {
 	t.Parallel()
 	const want = `1 PROBLEM  2026-12-17 06:41:36 UTC
