@@ -3,6 +3,7 @@ package relay
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -52,12 +53,12 @@ func (r *Relay) listen(ctx context.Context) {
 		if time.Since(began) > retryWait.Max {
 			failures = 1
 		}
-		wait := outageWait(failures)
-		if errors.Is(err, store.ErrNoNotifications) {
-			wait = noNotifications
+		wait, level := outageWait(failures), slog.LevelWarn
+		if errors.Is(err, store.ErrNoNotifications) { // that is normal behind a pooler
+			wait, level = noNotifications, slog.LevelInfo
 		}
 		report(err)
-		r.log.Warn("no notifications, so rows are found by polling",
+		r.log.Log(ctx, level, "no notifications, so rows are found by polling",
 			"error", err, "again_in", wait.Round(time.Millisecond).String())
 		clock.Sleep(ctx, wait)
 	}

@@ -147,7 +147,8 @@ func TestListenFails(t *testing.T) {
 	for _, c := range []struct {
 		err                error
 		minTries, maxTries int // in nine minutes
-	}{{errDown, 68, 94}, {store.ErrNoNotifications, 1, 1}} {
+		level              string
+	}{{errDown, 68, 94, "WARN"}, {store.ErrNoNotifications, 1, 1, "INFO"}} {
 		t.Run(c.err.Error(), func(t *testing.T) {
 			test(t, func(b *testBundle) {
 				var heard []error
@@ -157,7 +158,7 @@ func TestListenFails(t *testing.T) {
 				if n := b.count("Listen"); n < c.minTries || n > c.maxTries || len(heard) != n || !errors.Is(heard[0], c.err) {
 					b.Errorf("the relay listened %d times and reported %v", n, heard)
 				}
-				b.log.Want(b.T, len(heard), "level=WARN", "no notifications, so rows are found by polling")
+				b.log.Want(b.T, len(heard), "level="+c.level, "no notifications, so rows are found by polling")
 				b.fire("a", 1)
 				b.sleep(time.Second + time.Millisecond)
 				if len(b.queue.ids()) != 1 {
