@@ -35,10 +35,10 @@ const (
 //   - Middleware and hooks get the call's first delivery, and the span belongs to the trace of that event. If a
 //     middleware doesn't call the receiver, its result only applies to that delivery.
 //   - If you wrap the store to change payloads, do so in Events as well as in Take.
-//   - If a split leaves an event alone on its last attempt, its failure only counts once another call has succeeded or
-//     eight backoffs have passed, so that a brief outage doesn't fail it for good.
-//   - Thousands of bad events in a row look like an outage, and hold up the events behind them. Use [Except] or
-//     [Permanent] if that can happen.
+//   - If a split leaves an event alone on its last attempt, its failure doesn't count while the destination may be at
+//     fault, so that a brief outage doesn't fail it for good. That can take several minutes, or up to 32 backoffs.
+//   - Several bad events in a row look like an outage. The good events of their call then wait for a backoff, and later
+//     ones for up to 10 seconds. Use [Except] or [Permanent] if that can happen.
 func OnMany[T any](reg *Registry, key string, run func(ctx context.Context, events []T) error, opts ...Options) {
 	options := option(opts)
 	options.MaxEvents = cmp.Or(options.MaxEvents, defaultMaxEvents)

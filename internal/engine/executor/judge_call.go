@@ -135,7 +135,7 @@ func (j judge) tryAlone(receiver *waybill.Receiver, f *failure, v verdict, resul
 func (j judge) stepAside(backoff waybill.Backoff, f *failure, v verdict, results []result) {
 	first, wait := &results[0], backoff.Step(1)
 	for i := range results {
-		results[i].aside = max(min(wait, longPause), min(first.endedAt().Sub(v.since)/2, asideBackoffs*wait, backoff.Max))
+		results[i].aside = max(v.rest, min(wait, longPause), min(first.endedAt().Sub(v.since)/2, asideBackoffs*wait, backoff.Max))
 	}
 	first.failure, first.keyWaits = f, v.pause
 }

@@ -19,6 +19,7 @@ import (
 type verdict struct {
 	action  action
 	pause   time.Duration // how long the key waits before its next call
+	rest    time.Duration // how long the events that step aside wait at least
 	since   time.Time     // when the outage began, or for spare, the delivery's last call; by the database's clock
 	rejoins bool          // see calls.Ending
 }
@@ -71,12 +72,17 @@ func (e *Executor) weigh(r *run, d *waybill.Delivery, o outcome) verdict {
 }
 
 // weighOutage tests again after every other round, because it isn't an outage if each call just has a bad event.
+// For the same reason, only the failed events wait out a long backoff, and their key soon tries newer ones.
 func weighOutage(stage calls.Stage, f *failure, seen findings, backoff time.Duration) verdict {
 	switch {
 	case !seen.endsRound || f.Deferred: // package outage decides when deferred ones return
 		return verdict{action: stepAside, since: seen.downSince}
+	case stage == calls.OneFailed && backoff > busyPause:
+		return verdict{action: stepAside, since: seen.downSince, pause: busyPause, rest: backoff}
 	case stage == calls.OneFailed:
 		return verdict{action: stepAside, since: seen.downSince, pause: backoff}
+	case backoff > busyPause:
+		return verdict{action: tryLast}
 	}
 	return verdict{action: tryLast, pause: backoff}
 }

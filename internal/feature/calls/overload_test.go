@@ -146,6 +146,19 @@ func TestALongBackoffDoesNotDelayTheSearchForBadEvents(t *testing.T) {
 	}
 }
 
+// With nothing else to deliver, a few bad events look just like an outage.
+func TestBadEventsDoNotStopTheirKeyForALongBackoff(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		isBad := func(n int) bool { return n < 4 }
+		options := waybill.Options{Backoff: waybill.Backoff{Base: 10 * time.Minute}}
+		s := newStream(t, stores.SQLite(t), options, failsFor(isBad, errBad))
+		s.feed(4, 8*time.Second, time.Second)
+		s.feed(1, time.Second, 30*time.Second)
+		s.wantDone(isBad, 0, 11*time.Second)
+	})
+}
+
 // Testing only the first event of a call would take such a row for an outage, again and again.
 func TestBadEventsInARowAreIsolated(t *testing.T) {
 	t.Parallel()
