@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -83,4 +85,61 @@ func slotsBesideALimit(t *testing.T, db *stores.Database, queue string) (used fl
 		used += float64(running.Load()) / 400
 	}
 	return used
+}
+
+// Order and limits leave gaps between a backlog's rows, in which a queue lets the rest of the lane through. A claim of
+// one row for each free slot would close those gaps, because it always gets the oldest row.
+func TestABacklogBehindALimitLetsItsLaneThroughWithoutAQueue(t *testing.T) {
+	t.Parallel()
+	type export struct{ Customer int }
+	type mail struct{}
+	byCustomer := waybill.KeyOf(func(e export) string { return strconv.Itoa(e.Customer) })
+	for name, flow := range map[string]*waybill.Flow{
+		"concurrency": {Limit: waybill.Limit{Concurrency: 10}},
+		"order":       {Key: byCustomer, Ordered: true},
+		"per key":     {Key: byCustomer, PerKey: waybill.Limit{Concurrency: 1}},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			var mailed atomic.Int64
+			reg := waybill.NewRegistry()
+			waybill.Declare[export](reg, "export")
+			waybill.Declare[mail](reg, "mail")
+			waybill.On(reg, "exports", func(ctx context.Context, _ export) error {
+				random := rand.New(rand.NewPCG(uint64(waybill.DeliveryFrom(ctx).ID), 0))
+				clock.Sleep(ctx, time.Duration(1500+random.IntN(1500))*time.Millisecond)
+				return nil
+			}, waybill.Options{Flow: flow})
+			waybill.On(reg, "mails", func(ctx context.Context, _ mail) error {
+				clock.Sleep(ctx, 100*time.Millisecond)
+				mailed.Add(1)
+				return nil
+			})
+			st := stores.SQLite(t).Open(reg)
+			var exports []any
+			for i := range 200 {
+				exports = append(exports, export{i % 10})
+			}
+			if _, err := st.FireAll(t.Context(), exports...); err != nil {
+				t.Fatal(err)
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			defer running.Wait()
+			defer stop()
+			running.Go(func() {
+				if err := bridge.Run(ctx, st, local.New(), bridge.Options{Drain: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}); err != nil {
+					t.Error(err)
+				}
+			})
+			for range 200 {
+				time.Sleep(100 * time.Millisecond)
+				if _, err := st.FireAll(ctx, mail{}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if n := mailed.Load(); n < 170 {
+				t.Errorf("only %d of 200 mails have been sent beside the backlog", n)
+			}
+		})
+	}
 }

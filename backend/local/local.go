@@ -148,7 +148,7 @@ func (q *Queue) Enqueue(_ context.Context, queue string, messages []waybill.Mess
 // because a relay enqueues the row again when its lease has expired.
 func (q *Queue) Consume(ctx context.Context, queue string, slots int, handle backend.Handler) error {
 	c := &consumer{slots: slots, wanted: clock.NewSignal()}
-	ctx, c.gate = gate.Use(ctx, slots)
+	ctx, c.gate = gate.UseForClaims(ctx, slots)
 	q.mu.Lock()
 	l := q.lane(queue)
 	l.consumers = append(l.consumers, c)

@@ -11,6 +11,8 @@ type Worker interface {
 	Room(held int) (n int, isQuick bool)
 	// Changed returns a channel that is closed when the room may have changed. Call it before Room.
 	Changed() <-chan struct{}
+	// NeedsLine reports whether a receiver with order or limits shares the lane with others.
+	NeedsLine() bool
 }
 
 // Gate is what one call of Consume knows of its worker.
@@ -36,6 +38,16 @@ func Use(ctx context.Context, slots int) (context.Context, Gate) {
 	return context.WithValue(ctx, key{}, used{}), Gate{w, slots}
 }
 
+// UseForClaims is Use for a queue that is filled by claims instead of fetches. Order and limits only let a few rows of a
+// backlog wait in a queue, so the rest of their lane gets in line between them. But if each free slot had its own claim,
+// it would always go to the backlog, whose rows are the oldest. Such a lane therefore ignores its gate.
+func UseForClaims(ctx context.Context, slots int) (context.Context, Gate) {
+	if w, found := ctx.Value(key{}).(Worker); found && w.NeedsLine() {
+		return ctx, Gate{open(slots), slots}
+	}
+	return Use(ctx, slots)
+}
+
 // IsUsed reports whether a handler's message has come through a gate.
 func IsUsed(ctx context.Context) bool { return ctx.Value(key{}) == used{} }
 
@@ -50,3 +62,4 @@ type open int
 
 func (slots open) Room(int) (int, bool) { return int(slots), true }
 func (open) Changed() <-chan struct{}   { return nil }
+func (open) NeedsLine() bool            { return false }

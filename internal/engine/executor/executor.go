@@ -120,7 +120,7 @@ func (e *Executor) SlotsPerLane() int { return e.slots.perLane() }
 func (e *Executor) Watch(ctx context.Context, lane string) context.Context {
 	ctx = e.reports.Watch(ctx, lane)
 	if l := e.slots.lane(lane); l != e.slots.direct {
-		return gate.With(ctx, laneGate{e.slots, l})
+		return gate.With(ctx, laneGate{e.slots, l, e.registry.Receivers(lane)})
 	}
 	return ctx
 }

@@ -4,6 +4,10 @@ import (
 	"slices"
 	"sort"
 	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/limit"
+	"github.com/waybill-go/waybill/internal/storage/flow"
 )
 
 // A message that waits in one worker is out of reach for all the others. So a lane only fetches as many messages as it
@@ -45,7 +49,15 @@ func (d *demand) noteLeft(since time.Time) {
 // laneGate implements gate.Worker.
 type laneGate struct {
 	*slots
-	of *lane
+	of        *lane
+	receivers []*waybill.Receiver
+}
+
+func (g laneGate) NeedsLine() bool {
+	return len(g.of.receivers) > 1 && slices.ContainsFunc(g.receivers, func(r *waybill.Receiver) bool {
+		rules := flow.Declared(r)
+		return rules.Ordered || rules.Limit != limit.Limit{} || rules.PerKey != limit.Limit{}
+	})
 }
 
 func (g laneGate) Room(held int) (n int, isQuick bool) {
@@ -53,11 +65,11 @@ func (g laneGate) Room(held int) (n int, isQuick bool) {
 	defer g.mu.Unlock()
 	l := g.of
 	l.hasGate = true
-	limit := l.running + g.startable(l)
+	most := l.running + g.startable(l)
 	if isQuick = l.isQuick(); isQuick { // otherwise each slot would be idle during a fetch
-		limit *= 2
+		most *= 2
 	}
-	return limit - max(held, l.held()+len(l.fetched)), isQuick // with a fallback queue, the lane has two consumers
+	return most - max(held, l.held()+len(l.fetched)), isQuick // with a fallback queue, the lane has two consumers
 }
 
 func (g laneGate) Changed() <-chan struct{} {
