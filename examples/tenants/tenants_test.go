@@ -24,11 +24,15 @@ import (
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
+const poolOptions = "pool_max_conns=4&pool_max_conn_idle_time=10s"
+
 type testBundle struct {
 	*testing.T
 	all   *Tenants
 	admin *pgxpool.Pool
 	done  sync.Map // has "tenant kind email" for each event and task that has run
+
+	hadOutage string // only this tenant may refuse an order, because its pool can still have broken connections
 }
 
 func setup(t *testing.T) *testBundle {
@@ -68,7 +72,7 @@ func (b *testBundle) migrate(name, database string) {
 }
 
 func (b *testBundle) start(name, database string) (stop func()) {
-	stop = b.all.Start(name, database+"&pool_max_conns=4&pool_max_conn_idle_time=10s")
+	stop = b.all.Start(name, database+"&"+poolOptions)
 	if b.all.Get(name) == nil {
 		b.Errorf("%s would refuse a request right after Start", name)
 	}
@@ -83,7 +87,11 @@ func (b *testBundle) order(customer string, names ...string) {
 	for i := range 5 {
 		for _, name := range names {
 			email := fmt.Sprint(customer, i, "@", name)
-			poll.Until(b, "an order of "+name, func() bool { return b.all.PlaceOrder(b.Context(), name, email) == nil })
+			if name == b.hadOutage {
+				poll.Until(b, "an order of "+name, func() bool { return b.all.PlaceOrder(b.Context(), name, email) == nil })
+			} else {
+				b.must(b.all.PlaceOrder(b.Context(), name, email))
+			}
 			emails = append(emails, email)
 		}
 	}
@@ -112,7 +120,6 @@ func TestTenantsComeAndGo(t *testing.T) {
 	acme, globex := services.Postgres(t), services.Postgres(t)
 	b.migrate("acme", acme)
 	stopAcme := b.start("acme", acme)
-	b.must(b.all.PlaceOrder(t.Context(), "acme", "first@acme"))
 	b.start("globex", globex)
 	b.order("ada", "acme")
 	if b.all.PlaceOrder(t.Context(), "globex", "ada@globex") == nil {
@@ -168,6 +175,7 @@ func TestABrokenDatabaseOnlyStopsItsTenant(t *testing.T) {
 	address.Host = proxy.Addr()
 	b.start("acme", acme)
 	proxy.Cut()
+	b.hadOutage = "globex"
 	b.start("globex", address.String())
 	b.order("first", "acme")
 	proxy.Restore()
@@ -190,8 +198,12 @@ func TestTheManualShowsThisCode(t *testing.T) {
 		}
 		return string(text)
 	}
-	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(read("../../docs/tenants.md"), -1)
-	if len(blocks) != 2 || !strings.HasSuffix(read("tenants.go"), blocks[0][1]) || read("orders.go") != blocks[1][1] {
-		t.Error("docs/tenants.md must show tenants.go and orders.go")
+	page := read("../../docs/tenants.md")
+	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(page, -1)
+	if len(blocks) != 1 || read("orders.go") != blocks[0][1] {
+		t.Error("docs/tenants.md must show orders.go")
+	}
+	if !strings.Contains(page, "`"+poolOptions+"`") {
+		t.Errorf("docs/tenants.md must advise %s", poolOptions)
 	}
 }

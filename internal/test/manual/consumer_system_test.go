@@ -22,23 +22,25 @@ import (
 
 var exampleCommand = regexp.MustCompile(`(?m)^    bin/([^&\n]+)(&?)`)
 
-// TestConsumerExample runs the commands of consumer.md with each queue. The namespace changes the names of the queues.
+// TestConsumerExample runs the commands of consumer.md with each queue, and once more with a namespace, which changes the
+// names of the queues.
 func TestConsumerExample(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
 	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", bin, repository+"/examples/consumer/...").CombinedOutput(); err != nil {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
-	for _, name := range []string{"asynq", "river", "rabbitmq"} {
-		t.Run(name, func(t *testing.T) {
+	for _, setup := range []string{"asynq", "river", "rabbitmq", "asynq,shop", "river,shop", "rabbitmq,shop"} {
+		t.Run(setup, func(t *testing.T) {
 			t.Parallel()
+			name, namespace, _ := strings.Cut(setup, ",")
 			b, database := &consumerBundle{T: t}, services.Postgres(t)
 			queue, enqueueReport := b.exampleQueue(name, database)
 			var consumer *process.Process
 			for _, line := range exampleCommand.FindAllStringSubmatch(pages(t)[consumerPage], -1) {
 				args := strings.Fields(strings.NewReplacer("asynq", name, "'", "").Replace(line[1]))
 				cmd := exec.Command(filepath.Join(bin, args[0]), args[1:]...)
-				cmd.Env = append(os.Environ(), "WAYBILL_STORE="+database, "WAYBILL_BACKEND="+queue, "WAYBILL_NAMESPACE=shop")
+				cmd.Env = append(os.Environ(), "WAYBILL_STORE="+database, "WAYBILL_BACKEND="+queue, "WAYBILL_NAMESPACE="+namespace)
 				p, err := process.Start(cmd)
 				b.must(err)
 				defer p.Kill()
