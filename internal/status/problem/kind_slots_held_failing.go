@@ -77,7 +77,7 @@ func hangs(s *read.State, r *read.Receiver) bool {
 	if !s.Owes(r, read.GraceTime) { // deliveries that expire or fail for good are never old
 		return s.IsOlder(failsSince, read.GraceTime)
 	}
-	// Waybill's workers keep slots free, but a program's own consumer doesn't.
+	// A program's own consumer doesn't keep slots free, and a small worker doesn't always.
 	slots, busy := s.Slots(r.Lane)
 	shutsOut := busy >= slots && slices.ContainsFunc(s.Receivers, func(other *read.Receiver) bool {
 		return heldSlots(other) == 0 && shareWorker(s, r, other) && waitForSlot(s, other) >= time.Minute
