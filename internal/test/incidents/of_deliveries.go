@@ -74,7 +74,7 @@ var _ = register([]Incident{{
 }, {
 	Kind: problem.Failing, Cause: "tasks without attempts", setups: outboxes, Leaves: problem.Failed,
 	begin: failForGood, repair: after(5 * time.Minute),
-	Advice: []Advice{{Command: "list --status failed", Shows: failed.Error}},
+	Advice: []Advice{{Command: "list --status failed", Shows: failed.Error}, {Command: "retry --now", Delivers: 10}},
 }, {
 	Kind: problem.Failed, Cause: "one delivery",
 	begin: func(s *Shop) {

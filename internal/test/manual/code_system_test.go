@@ -46,7 +46,8 @@ func TestCode(t *testing.T) {
 		var earlier []*ast.File
 		for _, at := range goBlock.FindAllStringSubmatchIndex(page, -1) {
 			code := page[at[2]:at[3]]
-			if strings.Contains(code, "newFranzGo(") { // it needs the files of examples/kafka, whose tests run it
+			// These need the other files of their examples, whose tests run them.
+			if strings.Contains(code, "newFranzGo(") || strings.HasPrefix(code, "package tenants") {
 				continue
 			}
 			place := fmt.Sprintf("%s:%d", path, strings.Count(page[:at[2]], "\n")+1)
