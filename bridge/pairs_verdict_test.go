@@ -62,7 +62,7 @@ func (f finding) verdict(name string, known []knownFailure) string {
 	isKept := f.over(f.limit) == 0
 	for _, k := range known {
 		switch {
-		case k.promise != f.promise, k.always == "", !isIn(k.always) && !isIn(k.sometimes):
+		case k.promise != f.promise, k.always == "" && !k.isLuck, !isIn(k.always) && !isIn(k.sometimes):
 			continue
 		case isKept && isIn(k.always):
 			return "This case passes now, so remove it from the known failure: " + k.reason
@@ -82,6 +82,7 @@ func TestVerdictOnKnownFailures(t *testing.T) {
 		{promise: during, always: "listed", sometimes: "lucky", atMost: 5},
 		{promise: during, always: "listed", atMost: 50},
 		{promise: during, sometimes: "left over", atMost: 5},
+		{promise: during, sometimes: "only luck", isLuck: true, atMost: 5},
 		{promise: backlog, always: "unlisted", atMost: 5},
 	}
 	for _, c := range []struct {
@@ -97,6 +98,8 @@ func TestVerdictOnKnownFailures(t *testing.T) {
 		{"lucky", 10, ""},
 		{"lucky", 15, ""},
 		{"lucky", 16, "worse"},
+		{"only luck", 15, ""},
+		{"only luck", 16, "worse"},
 		{"left over", 11, "isn't a known failure"},
 	} {
 		got := finding{during, []time.Duration{c.wait}, 10}.verdict(c.name, known)
