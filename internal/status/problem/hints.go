@@ -50,7 +50,9 @@ func worksAgain(r *read.Receiver) bool {
 		successes = r.Newest[:i]
 	}
 	wasRetried := func(a store.Attempt) bool { return a.Attempts > 1 }
-	mostlyFailed := func(t store.Tally) bool { return t.Retried >= few && t.Retried > t.Succeeded && !stored.OfOutbox(r.Key) }
+	mostlyFailed := func(t store.Tally) bool {
+		return t.Retried >= few && t.Retried > t.Succeeded && !stored.OfOutbox(r.Key)
+	}
 	return len(successes) >= inARow && (slices.ContainsFunc(successes, wasRetried) || slices.ContainsFunc(r.Tallies, mostlyFailed))
 }
 
