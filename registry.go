@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/base/keyed"
 )
 
 // DefaultLane is the lane of receivers that name none.
@@ -28,6 +30,7 @@ type Registry struct {
 	retentions map[string]retention     // by the name of the event
 	keeps      map[string]time.Duration // EventOptions.Keep, by the name of the event
 	schedules  []Schedule
+	keyed      []keyed.Schedule
 	errs       []error
 
 	defaultLease time.Duration // 0 unless the program has set one

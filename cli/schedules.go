@@ -9,26 +9,34 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 func (a *app) schedulesCommand() *cobra.Command {
+	var key string
 	cmd := a.look(&cobra.Command{
 		Use:   "schedules",
 		Short: "List or change the schedules",
 		Long: `List the schedules with their last and next times, in UTC.
 
 The schedules are read from the database, so you don't need a receivers file. RELAYS is the
-number of running processes that can fire the schedule, not counting "relay --once".`,
+number of running processes that can fire the schedule, not counting "relay --once".
+
+A schedule from waybill.EveryKey has one line for all its keys. Use --key to see one of them.`,
 		Example: "  bridge schedules\n  bridge schedules --json | jq -r '.[] | select(.overdue_seconds) | .name'",
 	}, func(cmd *cobra.Command, st store.Store) error {
+		if cmd.Flags().Changed("key") {
+			return showScheduleKey(cmd, st, key)
+		}
 		schedules, err := ops.Schedules(cmd.Context(), st)
 		if err != nil {
 			return err
 		}
 		return printAs(cmd, schedules, func(out io.Writer) { a.printSchedules(out, schedules) })
 	})
+	cmd.Flags().StringVar(&key, "key", "", "show the times of this key, such as a customer, in each schedule that has it")
 	cmd.AddCommand(a.runScheduleCommand(), a.pauseScheduleCommand(), a.resumeScheduleCommand(), a.removeScheduleCommand())
 	return cmd
 }
@@ -81,8 +89,12 @@ func (a *app) resumeScheduleCommand() *cobra.Command {
 
 func (a *app) removeScheduleCommand() *cobra.Command {
 	return a.scheduleAction(&cobra.Command{
-		Use:     "remove NAME",
-		Short:   "Remove a schedule that no running relay declares",
+		Use:   "remove NAME",
+		Short: "Remove a schedule that no running relay declares",
+		Long: `Remove a schedule that no running relay declares.
+
+For a schedule from waybill.EveryKey, this deletes the times of all its keys, and only your program
+can set them again. Use --dry-run to see how many there are.`,
 		Example: "  bridge schedules remove report.weekly",
 	}, ops.RemoveSchedule)
 }
@@ -122,16 +134,14 @@ func (a *app) printSchedules(out io.Writer, schedules []ops.Schedule) {
 		fmt.Fprintln(out, "there are no schedules")
 		return
 	}
-	clock := func(at time.Time) string {
-		if at.IsZero() {
-			return "-"
-		}
-		return at.UTC().Format(time.DateTime)
-	}
 	table := newTable(4, "SCHEDULE", "WHEN", "LAST (UTC)", "NEXT (UTC)", "RELAYS", "")
 	table.lastLeft = true
 	for _, s := range schedules {
-		table.add(s.Name, s.Spec, clock(s.Last), clock(s.Next), s.Relays, scheduleNote(s))
+		when := s.Spec
+		if s.Keys != nil {
+			when = phrase.ScheduleKeys(s.Keys.Count)
+		}
+		table.add(s.Name, when, scheduleTime(s.Last), scheduleTime(s.Next), s.Relays, scheduleNote(s))
 	}
 	table.print(out)
 	for _, s := range schedules {
@@ -142,10 +152,21 @@ func (a *app) printSchedules(out io.Writer, schedules []ops.Schedule) {
 	}
 }
 
+func scheduleTime(at time.Time) string {
+	if at.IsZero() {
+		return "-"
+	}
+	return at.UTC().Format(time.DateTime)
+}
+
+func overdueBy(seconds float64) string {
+	return "OVERDUE by " + ops.Span(time.Duration(seconds*float64(time.Second)))
+}
+
 // scheduleNote says what is special about a schedule.
 func scheduleNote(s ops.Schedule) string {
 	var notes []string
-	overdue := "OVERDUE by " + ops.Span(time.Duration(s.Overdue*float64(time.Second)))
+	overdue := overdueBy(s.Overdue)
 	switch {
 	case s.State == "paused":
 		notes = append(notes, "PAUSED")
@@ -153,8 +174,13 @@ func scheduleNote(s ops.Schedule) string {
 		notes = append(notes, overdue+": no running relay declares it")
 	case s.Overdue > 0:
 		notes = append(notes, overdue)
-	case s.Next.IsZero() && s.Error == "":
+	case s.Keys != nil && s.Relays == 0:
+		notes = append(notes, "no running relay declares it")
+	case s.Keys == nil && s.Next.IsZero() && s.Error == "":
 		notes = append(notes, "no relay has started it")
+	}
+	if s.Keys != nil {
+		notes = append(notes, keyNotes(*s.Keys)...)
 	}
 	if s.Error != "" {
 		notes = append(notes, "FAILS: "+ops.Brief(s.Error))

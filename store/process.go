@@ -68,6 +68,8 @@ type QueueState struct {
 	// Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
 	Schedules      map[string]string `json:"schedules,omitempty" dashboard:"show"`
 	ScheduleErrors map[string]string `json:"schedule_errors,omitempty" dashboard:"hide"`
+	// KeyedSchedules are the names that the relay declares with EveryKey. ScheduleErrors covers them too.
+	KeyedSchedules []string `json:"keyed_schedules,omitempty" dashboard:"show"`
 	// ScheduleEvents has the name of the event that each of Schedules has fired last, and ScheduleTasks the type of
 	// its Asynq task.
 	ScheduleEvents map[string]string `json:"schedule_events,omitempty" dashboard:"show"`

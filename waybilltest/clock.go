@@ -26,11 +26,11 @@ func Advance(t testing.TB, st store.Store, d time.Duration) {
 		t.Fatalf("advance by %s: the clock only moves forward", d)
 	}
 	c := clockOf(t, st)
-	c.fireSchedules(t, st) // starts the new ones
+	fireSchedules(t, st) // starts the new ones
 	if err := c.move(t.Context(), st, d); err != nil {
 		t.Fatal(err)
 	}
-	c.fireSchedules(t, st)
+	fireSchedules(t, st)
 }
 
 // clocks has the *clock of each store.
@@ -39,7 +39,6 @@ var clocks sync.Map
 // clock is the stopped clock of a store.
 type clock struct {
 	set   func(time.Time)
-	began time.Time
 	now   time.Time
 	ahead *atomic.Int64 // of the machine's clock
 }
@@ -48,7 +47,7 @@ func addClock(t testing.TB, st store.Store, set func(time.Time)) {
 	state, remove := testhook.Add(st, newLogger(t))
 	t.Cleanup(remove)
 	c := &clock{set: set, now: time.Now(), ahead: &state.Ahead}
-	c.began = c.now
+	state.Began = c.now
 	set(c.now)
 	clocks.Store(st, c)
 	t.Cleanup(func() { clocks.Delete(st) })
@@ -108,10 +107,10 @@ func hasFlow(st store.Store) bool {
 }
 
 // fireSchedules fires what is due. Only Advance moves the time of schedules, so a slow test fires no more.
-func (c *clock) fireSchedules(t testing.TB, st store.Store) {
+func fireSchedules(t testing.TB, st store.Store) {
 	t.Helper()
 	services := feature.NewServices(plug.Relay{Store: st, Log: newLogger(t)})
-	if err := services.Advance(t.Context(), c.began.Add(time.Duration(c.ahead.Load()))); err != nil {
+	if err := services.Advance(t.Context(), testhook.Of(st).ScheduleTime()); err != nil {
 		t.Fatalf("advance: %v", err)
 	}
 }

@@ -92,6 +92,8 @@ paths:
   /api/schedules:
     get:
       summary: The schedules, with their times, pauses and requested runs
+      parameters:
+        - {name: key, in: query, description: also return the times of this key in each schedule that has it, schema: {type: string}}
       responses: {"200": {description: The schedules, content: {application/json: {schema: {$ref: "#/components/schemas/web.scheduleList"}}}}}
   /api/batches:
     get:

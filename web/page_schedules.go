@@ -2,15 +2,20 @@ package web
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 var schedulesSection = section{
 	title: "Schedules",
-	pages: []view{{path: "/schedules", name: "schedules", answer: sharingPages(schedules), back: withoutParameters}},
+	pages: []view{{
+		path: "/schedules", name: "schedules", answer: sharingPages(schedules), back: withoutParameters,
+		accepts: []parameter{scheduleKeyParam.orEmpty()},
+	}},
 	actions: []action{{
 		name: "run_schedule", do: onSchedule(ops.RunSchedule), Title: "Run now", Single: true,
 		accepts: []parameter{scheduleParam.once()},
@@ -26,18 +31,34 @@ var schedulesSection = section{
 	}},
 }
 
-var scheduleParam = textParam("schedule")
+var scheduleParam, scheduleKeyParam = textParam("schedule"), textParam("key")
 
 // scheduleList is the page with all schedules.
 type scheduleList struct {
 	At        time.Time      `json:"at"`
 	Schedules []ops.Schedule `json:"schedules"`
+
+	Key      string            `json:"key,omitempty"`      // that was looked up
+	KeyTimes []ops.ScheduleKey `json:"key_times,omitzero"` // in each schedule that has it
 }
+
+// HasKeys reports whether there is a key to look up.
+func (l *scheduleList) HasKeys() bool {
+	return slices.ContainsFunc(l.Schedules, func(s ops.Schedule) bool { return s.Keys != nil })
+}
+
+// Keys counts the keys of a schedule.
+func (*scheduleList) Keys(n int) string { return phrase.ScheduleKeys(n) }
 
 func schedules(r *request) (_ any, err error) {
 	list := &scheduleList{}
 	if list.Schedules, err = ops.Schedules(r.Context(), r.Store); err != nil {
 		return nil, err
+	}
+	if list.Key = scheduleKeyParam.of(r); list.Key != "" {
+		if list.KeyTimes, err = ops.FindScheduleKey(r.Context(), r.Store, list.Key); err != nil {
+			return nil, err
+		}
 	}
 	list.At, err = r.Store.Now(r.Context())
 	return list, err

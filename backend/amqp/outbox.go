@@ -149,6 +149,16 @@ func (o *Outbox) PublishNow(
 	})
 }
 
+// Event turns a message into an event that Waybill fires later, so that you can return it from the function of
+// [waybill.EveryKey]. It doesn't record anything itself. The arguments and the errors are those of [Outbox.Publish].
+func (o *Outbox) Event(exchange, key string, mandatory bool, msg amqp.Publishing) (event waybill.Envelope, err error) {
+	err = o.record(context.Background(), exchange, key, mandatory, false, msg, func(recorded waybill.Event) error {
+		event.Event = recorded
+		return nil
+	})
+	return event, err
+}
+
 var errImmediate = errors.New("RabbitMQ has not supported the flag immediate since version 3.0, " +
 	"and would close the connection: pass false")
 

@@ -21,6 +21,7 @@ import (
 // that a relay that only runs once also plans those events.
 var All = []plug.Feature{
 	schedule.Plug,
+	schedule.KeysPlug,
 	incoming.Plug,
 	batches.Plug,
 	subscription.Plug,

@@ -14,6 +14,20 @@ import (
 // the rollback.
 const WriteLockFor = 800 * time.Millisecond
 
+// WritersPause is the part of each second that PauseForWriters leaves free.
+const WritersPause = time.Second / 4
+
+// PauseForWriters returns how long a relay waits before its next transaction on SQLite, so that the last quarter of each
+// second is left to other writers. A program that waits for the write lock tries only every 100 ms, so it could miss each
+// gap between two transactions. The time of day makes all relays of the file pause together.
+func PauseForWriters(now time.Time) time.Duration {
+	left := time.Second - time.Duration(now.Nanosecond())
+	if left > WritersPause {
+		return 0
+	}
+	return left
+}
+
 // Firing is the description. The zero value is a Fire of the application.
 type Firing struct {
 	// Subscribed is set for incoming rows. It reports whether a receiver has a subscription to an event.

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
@@ -17,9 +18,18 @@ import (
 // State is the state of a store from waybilltest.
 type State struct {
 	Logger  *slog.Logger     // writes to the test's output
+	Began   time.Time        // schedules take this time and Ahead for the present
 	Ahead   atomic.Int64     // a time.Duration: the sum of all calls of Advance
 	Served  map[string]Run   // by the lane of an outbox
 	Results map[int64][]byte // of Asynq's ResultWriter, by delivery
+}
+
+// ScheduleTime returns the present for schedules, which only Advance moves. It is zero outside of tests.
+func (s *State) ScheduleTime() time.Time {
+	if s == nil {
+		return time.Time{}
+	}
+	return s.Began.Add(time.Duration(s.Ahead.Load()))
 }
 
 // Run runs a claimed delivery. It returns when the outcome is recorded and st is free.

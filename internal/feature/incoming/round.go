@@ -87,26 +87,13 @@ func (s *source) round(ctx context.Context) (leftover, error) {
 			return noRows, nil
 		}
 		if port.Of(s.store).HasOneWriter() {
-			clock.Sleep(ctx, pauseForWriters(time.Now()))
+			clock.Sleep(ctx, relayed.PauseForWriters(time.Now()))
 		}
 	}
 	if done+failed == 0 {
 		return lockedRows, nil
 	}
 	return moreRows, nil
-}
-
-const writersPause = time.Second / 4
-
-// pauseForWriters leaves the last quarter of each second to other writers. A program that waits for SQLite's write
-// lock tries only every 100 ms, so it could miss each gap between two batches. The time of day makes all relays of the
-// file pause together.
-func pauseForWriters(now time.Time) time.Duration {
-	left := time.Second - time.Duration(now.Nanosecond())
-	if left > writersPause {
-		return 0
-	}
-	return left
 }
 
 // errPoolFull doesn't count against a row, so the row keeps its place.
@@ -148,7 +135,7 @@ func (s *source) fireBatch(ctx context.Context, deferred *deferredRows) (*batch,
 		if !errors.Is(err, relayed.ErrSlow) {
 			return nil, err
 		}
-		clock.Sleep(ctx, writersPause)
+		clock.Sleep(ctx, relayed.WritersPause)
 		return &batch{split: true}, nil
 	}
 	if len(b.Rows) > 0 {

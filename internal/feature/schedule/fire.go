@@ -290,7 +290,7 @@ func (e *entry) event(ctx context.Context, at time.Time) (any, error) {
 	var event any
 	done := make(chan error, 1)
 	go func() {
-		err := errors.New("its function ended the goroutine")
+		err := errEndedGoroutine
 		defer func() {
 			<-e.calls
 			done <- err
@@ -309,7 +309,10 @@ func (e *entry) event(ctx context.Context, at time.Time) (any, error) {
 	}
 }
 
-var errHangs = fmt.Errorf("its function has not returned within %s: move slow work to a receiver", timeout)
+var (
+	errHangs          = fmt.Errorf("its function has not returned within %s: move slow work to a receiver", timeout)
+	errEndedGoroutine = errors.New("its function ended the goroutine")
+)
 
 // inSlot calls f with the right to use a connection. f can call the key and targets functions of receivers.
 func (e *entry) inSlot(ctx context.Context, f func(context.Context) error) (err error) {

@@ -29,6 +29,21 @@ var Plug = plug.Feature{
 	},
 }
 
+// KeysPlug makes relays fire the schedules with keys. It follows Plug in the list of features, because it adds to the
+// errors that Plug describes.
+var KeysPlug = plug.Feature{
+	Tables: []string{"schedule_key"},
+	StoreService: func(relay plug.Relay) plug.Service {
+		r := &keyRunner{store: relay.Store, log: relay.Log}
+		return plug.Service{
+			Run:       r.run,
+			CreateDue: r.once,
+			Describe:  r.describe,
+			Advance:   func(ctx context.Context, now time.Time) error { return FireKeysAt(ctx, relay.Store, relay.Log, now) },
+		}
+	},
+}
+
 // RequestedRuns returns the schedules that an operator wants to run now.
 func RequestedRuns(work port.Work) (names []string) {
 	for _, row := range work.Pauses {

@@ -4,7 +4,8 @@
 // An operator's pause, or request for a run, changes the row's version too. So no time fires after the commit of a
 // pause, and a request fires once.
 //
-// table.go stores the rows. row.go decides what is due, fire.go fires it, and run.go waits for the next time.
+// table.go stores the rows. row.go decides what is due, fire.go fires it, and run.go waits for the next time. The files
+// whose names begin with key are for schedules with keys, which work differently: see key.go.
 package schedule
 
 import (

@@ -132,10 +132,14 @@ func (e *entry) logWarnings() {
 }
 
 func (e *entry) logFailure(err error, attributes ...any) {
+	e.log.Error("schedule failed", append(errorAttributes(err), attributes...)...)
+}
+
+func errorAttributes(err error) []any {
 	if p, ok := errors.AsType[*panics.Error](err); ok {
-		attributes = append(attributes, "stack", string(p.Stack))
+		return []any{"error", err, "stack", string(p.Stack)}
 	}
-	e.log.Error("schedule failed", append([]any{"error", err}, attributes...)...)
+	return []any{"error", err}
 }
 
 func (r *Runner) report(e *entry, err error) {

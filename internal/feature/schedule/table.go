@@ -103,8 +103,7 @@ func commandReceivers(schedule string) named.Args {
 // It reads the commands last. A new command also changes the version, so no write succeeds with a row that lacks one.
 func (t Table) Read(ctx context.Context, name string) (time.Time, []Row, error) {
 	if t.db == nil {
-		const text = "the store %T has no schedules: use one of package postgres, mysql or sqlite, or a type that embeds one"
-		return time.Time{}, nil, sqldb.Unsupported(fmt.Sprintf(text, t.store))
+		return time.Time{}, nil, errNoSchedules(t.store)
 	}
 	switch exists, err := t.db.Has(ctx, "schedule"); { // in an older format, that can be the application's table
 	case err != nil:
@@ -135,6 +134,11 @@ func (t Table) Read(ctx context.Context, name string) (time.Time, []Row, error) 
 		return time.Time{}, nil, fmt.Errorf("read the schedules: %w", err)
 	}
 	return now, withCommands(found, commands), nil
+}
+
+func errNoSchedules(st store.Store) error {
+	const text = "the store %T has no schedules: use one of package postgres, mysql or sqlite, or a type that embeds one"
+	return sqldb.Unsupported(fmt.Sprintf(text, st))
 }
 
 // withCommands returns the schedules that have a row or a command, by name.

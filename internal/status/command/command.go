@@ -187,6 +187,9 @@ func ResumeKey(receiver, target string) string {
 	return Resume("", receiver) + " --target " + escape.Shell(target)
 }
 
+// ScheduleKey shows a key's times in all schedules.
+func ScheduleKey(key string) string { return Schedules + " --key " + escape.Shell(key) }
+
 // ResumeSchedule ends the pause of a schedule.
 func ResumeSchedule(name string) string { return Schedules + " resume" + LastArgument(name) }
 

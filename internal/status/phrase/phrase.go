@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 
@@ -84,6 +85,14 @@ func Receivers(keys []string) string { return List(ShownNames(keys)) }
 
 // Key names a key.
 func Key(target string) string { return "key " + Brief(target) }
+
+// ScheduleKeys counts the keys of a schedule.
+func ScheduleKeys(n int) string {
+	if n >= schedule.MaxCounted {
+		return words.Grouped(schedule.MaxCounted) + " or more keys"
+	}
+	return words.Count(n, "key", "keys")
+}
 
 // KeyOf names a key with its receiver.
 func KeyOf(receiver, target string) string { return Key(target) + " of " + stored.ShownName(receiver) }

@@ -15,7 +15,7 @@ var scheduleFailingKind = definition{
 	Kind: ScheduleFailing,
 	Meaning: "A schedule isn't working. Relays can't start it, they have been failing to fire it for 30 seconds, or it" +
 		" is 2 minutes overdue and you haven't removed it. This is also reported if its event has no receiver, or" +
-		" always has the same dedupe key.",
+		" always has the same dedupe key. In a schedule with keys, one such key is enough.",
 	Reporters: []reporter{stoppedSchedules},
 	Unless:    allWritesRefused,
 	Remedy: always("Once you fix the cause, the schedule will fire for its latest missed time within about a minute. "+
@@ -29,6 +29,8 @@ func stoppedSchedules(s *read.State) (found []Finding) {
 	for _, one := range s.Schedules {
 		switch {
 		case one.Paused && len(one.OldRelays) > 0: // this is reported as OldRelay
+		case one.FailingKey != "":
+			found = append(found, failingKeys(s, one))
 		case one.Failure != "":
 			failing = append(failing, one)
 		case one.NoEffect:
@@ -55,9 +57,26 @@ func failingSchedules(s *read.State, failing []read.Schedule) Finding {
 	}
 	if !first.Declared {
 		found.Otherwise = "If you no longer need it, run `" + removeSchedule(first.Name) + "`"
+		if first.HasKeys() {
+			found.Otherwise += ", which deletes the times of all its keys"
+		}
 		found.Remedy = Remedy{Advice: "Start the program that declares it. To see what is running:", Command: command.Processes}
 	}
 	return found
+}
+
+// failingKeys is for a schedule whose other keys may be firing.
+func failingKeys(s *read.State, one read.Schedule) Finding {
+	late := min(max(1, one.Keys.Failing+one.Keys.Overdue), one.Keys.Keys)
+	return Finding{
+		Kind: ScheduleFailing, Since: one.DueSince, Details: []string{one.Failure},
+		What: fmt.Sprintf("the schedule %s hasn't fired for %s, the first of which was due at %s",
+			one.Name, phrase.ScheduleKeys(late), s.Clock(one.DueSince)),
+		Remedy: Remedy{
+			Advice:  "Once you fix the cause, each key will fire for its latest missed time within about a minute. To see this key:",
+			Command: command.ScheduleKey(one.FailingKey),
+		},
+	}
 }
 
 func scheduleWithoutEffect(one read.Schedule) Finding {

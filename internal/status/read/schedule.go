@@ -33,15 +33,26 @@ type Schedule struct {
 	Failure   string       // why it has not fired or started
 	NoEffect  bool         // its event has no receiver, or OneKey is set
 	OneKey    bool         // it fires nothing, because all its events have the same dedupe key
+
+	Keys       *schedule.KeySummary // nil unless it is from EveryKey
+	FailingKey string               // that Failure is about
 }
 
-// Schedules returns the schedules of the store, of running relays and of this program, by name.
+// HasKeys reports whether table schedule_key has rows of the schedule.
+func (s Schedule) HasKeys() bool { return s.Keys != nil && s.Keys.Keys > 0 }
+
+// Schedules returns the schedules of the store, of running relays and of this program, by name. If it only fails to
+// read their keys, it returns them together with the error.
 func Schedules(ctx context.Context, st store.Store, now *Overview) (all []Schedule, err error) {
 	rows, err := schedule.Rows(ctx, st)
 	if err != nil {
 		return nil, err
 	}
 	byName := map[string]schedule.Row{}
+	keys, err := now.scheduleKeys(ctx, st)
+	for name := range keys {
+		byName[name] = schedule.Row{Name: name}
+	}
 	for _, declared := range now.Registry.Schedules() {
 		byName[declared.Name] = schedule.Row{Name: declared.Name}
 	}
@@ -57,9 +68,13 @@ func Schedules(ctx context.Context, st store.Store, now *Overview) (all []Schedu
 		byName[row.Name] = row
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		all = append(all, now.schedule(byName[name]))
+		if summary, isKeyed := keys[name]; isKeyed {
+			all = append(all, now.keyedSchedule(byName[name], summary))
+		} else {
+			all = append(all, now.schedule(byName[name]))
+		}
 	}
-	return all, nil
+	return all, err
 }
 
 func (o *Overview) schedule(row schedule.Row) Schedule {
@@ -142,7 +157,6 @@ func (s Schedule) nextAfterPause() time.Time {
 // whyFailing returns why a schedule has not fired or started, or "". A schedule that no relay declares also fails
 // until an operator removes it, because its service can be down while others run.
 func (o *Overview) whyFailing(s Schedule) string {
-	const undeclared = "no running relay declares it"
 	var relays time.Time // when the first of them started
 	for _, process := range o.Processes {
 		if process.Kind == "relay" {
@@ -155,9 +169,9 @@ func (o *Overview) whyFailing(s Schedule) string {
 	case overdue && s.Relays > 0:
 		return "its relays aren't reporting an error, so try restarting them"
 	case overdue:
-		return undeclared
+		return NoRelayDeclares
 	case s.Next.IsZero() && s.Relays == 0 && o.IsOlder(relays, DeploymentTime):
-		return undeclared
+		return NoRelayDeclares
 	}
 	return ""
 }

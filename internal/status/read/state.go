@@ -81,6 +81,9 @@ func (s *State) readDatabase(ctx context.Context, st store.Store) (err error) {
 		return err
 	}
 	s.Schedules, err = Schedules(ctx, st, &s.Overview)
+	if len(s.Schedules) > 0 {
+		return s.UnlessDenied(err)
+	}
 	return err
 }
 

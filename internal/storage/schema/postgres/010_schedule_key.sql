@@ -12,7 +12,8 @@ CREATE TABLE IF NOT EXISTS waybill.schedule_key (
     error      text,        -- why next_at has not fired
     PRIMARY KEY (schedule, key)
 ) WITH (autovacuum_vacuum_scale_factor = 0.02);
-CREATE INDEX IF NOT EXISTS schedule_key_due ON waybill.schedule_key (schedule, try_at);
+-- The condition keeps the planner from looking up a key in this index while it thinks that the table is small.
+CREATE INDEX IF NOT EXISTS schedule_key_due ON waybill.schedule_key (schedule, try_at) WHERE try_at IS NOT NULL;
 CREATE INDEX IF NOT EXISTS schedule_key_failing ON waybill.schedule_key (schedule, next_at) WHERE error IS NOT NULL;
 
 -- The balance of a rate that several receivers share. Only a claim writes a row, under the lock of the name.

@@ -1,0 +1,133 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/cronspec"
+	"github.com/waybill-go/waybill/internal/base/keyed"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/store"
+)
+
+// A schedule with keys has one row for each key, and that row's lock decides every race. A program waits for the lock,
+// and a relay skips the row. The obvious way to edit a row is to compute its next time from now, but that loses a time
+// which is due and hasn't fired yet. So an edit leaves such a time alone, and what fires doesn't depend on how far behind
+// the relays are.
+//
+// This file has the program's side. key_run.go waits for due rows, key_page.go fires them, key_calls.go calls the
+// program's function, and key_table.go has the other reads and writes.
+
+const maxKeyLength = 255
+
+// ErrInvalid is described in the public package schedule.
+var ErrInvalid = errors.New("the expression or the key of a schedule is invalid")
+
+// invalid matches ErrInvalid without repeating its text.
+type invalid string
+
+func (e invalid) Error() string { return string(e) }
+func (invalid) Unwrap() error   { return ErrInvalid }
+
+// CheckKey accepts any text that all databases can store.
+func CheckKey(key string) error {
+	switch {
+	case key == "":
+		return invalid("the key is empty")
+	case len(key) > maxKeyLength:
+		return invalid(fmt.Sprintf("the key %.40q… has %d bytes: the limit is %d", key, len(key), maxKeyLength))
+	case !utf8.ValidString(key) || strings.ContainsRune(key, 0):
+		return invalid(fmt.Sprintf("the key %q contains a NUL or is not UTF-8", key))
+	}
+	return nil
+}
+
+func parseKeySpec(text string) (*cronspec.Spec, error) {
+	spec, err := cronspec.Parse(text)
+	if err != nil {
+		return nil, invalid(fmt.Sprintf("cron expression %.80q: %v", text, err))
+	}
+	if first := spec.Next(time.Now()); spec.Next(first).Sub(first) < time.Minute {
+		return nil, invalid(fmt.Sprintf("the times of %.80q are less than a minute apart: use a longer interval", text))
+	}
+	return spec, nil
+}
+
+// KeyChange has the arguments of schedule.Set.
+type KeyChange struct {
+	Schedule, Key, Spec string
+	Now                 time.Time // replaces the clock of the database; zero outside of tests
+}
+
+// SetKey is schedule.Set.
+func SetKey(ctx context.Context, st store.Store, tx waybill.Tx, change KeyChange) error {
+	ctx, t, err := keysIn(ctx, st, tx, change.Schedule, change.Key)
+	if err != nil {
+		return err
+	}
+	spec, err := parseKeySpec(change.Spec)
+	if err != nil {
+		return err
+	}
+	args := named.Args{"schedule": change.Schedule, "key": change.Key, "spec": spec.String()}
+	return t.db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
+		var changed []timedRow
+		if err := tx.Write(ctx, sqldb.Query(&changed, scanTimedRow, t.sql().lockChanged, args)); err != nil || len(changed) == 0 {
+			return err
+		}
+		row, now := changed[0].KeyRow, changed[0].now
+		if !change.Now.IsZero() {
+			now = change.Now
+		}
+		if isDue := !row.Next.IsZero() && !row.Next.After(now); !isDue {
+			row.Next = spec.Next(clock.Latest(now, row.FiredFor))
+		}
+		return tx.Write(ctx, sqldb.Exec(t.sql().change, args, named.Args{"changed_at": now, "next_at": row.Next}))
+	})
+}
+
+// DeleteKey is schedule.Delete.
+func DeleteKey(ctx context.Context, st store.Store, tx waybill.Tx, name, key string) error {
+	ctx, t, err := keysIn(ctx, st, tx, name, key)
+	if err != nil {
+		return err
+	}
+	return t.db.Write(ctx, sqldb.Exec(t.sql().delete, named.Args{"schedule": name, "key": key}))
+}
+
+// GetKey is schedule.Get.
+func GetKey(ctx context.Context, st store.Store, name, key string) (KeyRow, error) {
+	t := KeysOf(st)
+	if err := t.checkCall(ctx, name, key); err != nil {
+		return KeyRow{}, err
+	}
+	return t.Row(ctx, name, key)
+}
+
+func keysIn(ctx context.Context, st store.Store, tx waybill.Tx, name, key string) (context.Context, KeyTable, error) {
+	ctx, db, err := port.Of(st).TablesIn(ctx, tx)
+	if err != nil {
+		return ctx, KeyTable{}, err
+	}
+	t := KeyTable{st, db}
+	return ctx, t, t.checkCall(ctx, name, key)
+}
+
+// checkCall requires the declaration, because nothing would fire for a misspelled name.
+func (t KeyTable) checkCall(ctx context.Context, name, key string) error {
+	if !keyed.Has(t.store.Info().Registry, name) {
+		return errors.New("the schedule is not declared: correct its name, or call waybill.EveryKey first")
+	}
+	if err := CheckKey(key); err != nil {
+		return err
+	}
+	return t.check(ctx)
+}

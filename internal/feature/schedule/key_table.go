@@ -1,0 +1,210 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+// KeyRow is the schedule of one key. The zero value is no row.
+type KeyRow struct {
+	Key, Spec string    `dashboard:"show"`
+	ChangedAt time.Time // Spec has no times before this
+	Next      time.Time // the first time that has not fired, which can belong to the previous spec
+	TryAt     time.Time // Next, or later after a failure
+	FiredFor  time.Time
+	Error     string `dashboard:"hide"`
+}
+
+// keyColumns follow the key, whose name MySQL has to quote.
+const keyColumns = `, spec, changed_at, next_at, try_at, fired_for, COALESCE(error, '')`
+
+func (r *KeyRow) fields() []any {
+	return []any{&r.Key, &r.Spec, scan.Time(&r.ChangedAt), scan.Time(&r.Next), scan.Time(&r.TryAt), scan.Time(&r.FiredFor), &r.Error}
+}
+
+func scanKeyRow(r scan.Row, row *KeyRow) error { return r.Scan(row.fields()...) }
+
+// timedRow is a row with the store's clock.
+type timedRow struct {
+	KeyRow
+	now time.Time
+}
+
+func scanTimedRow(r scan.Row, row *timedRow) error {
+	return r.Scan(append(row.fields(), scan.Time(&row.now))...)
+}
+
+// keyStatements are the texts for one database. Those that return rows have the key and keyColumns.
+type keyStatements struct {
+	// lockChanged locks a row, and inserts an empty one if there is none. It returns the row and the store's clock,
+	// unless the row already has the spec.
+	lockChanged    string
+	change, delete string
+
+	earliest string // returns the store's clock and the first try_at
+	lockDue  string
+	advance  string
+
+	nameAfter                string
+	counts                   string // of all keys, the overdue ones and the failing ones
+	one, first, firstFailing string
+	someKeys, deleteKeys     string
+}
+
+var keysFeature = sqldb.Feature[keyStatements]{Name: "schedules with keys"}
+
+// KeyTable is the table schedule_key.
+type KeyTable struct {
+	store store.Store
+	db    sqldb.Tables
+}
+
+// KeysOf returns the KeyTable of a store. Inside a transaction it works in that transaction.
+func KeysOf(st store.Store) KeyTable { return KeyTable{st, port.Of(st).Tables()} }
+
+func (t KeyTable) sql() *keyStatements { return keysFeature.SQL(t.db) }
+
+// ErrNoKeyTable means that the store needs a migration first.
+var ErrNoKeyTable = errors.New("the tables are too old for schedules with keys: run `bridge migrate`")
+
+// check returns an error if the store doesn't have the table.
+func (t KeyTable) check(ctx context.Context) error {
+	if t.db == nil {
+		return errNoSchedules(t.store)
+	}
+	exists, err := t.db.Has(ctx, "schedule_key")
+	if err == nil && !exists {
+		return ErrNoKeyTable
+	}
+	return err
+}
+
+// Row returns the row of a key.
+func (t KeyTable) Row(ctx context.Context, name, key string) (row KeyRow, err error) {
+	found, err := sqldb.Find(ctx, t.db, "read the key", scanKeyRow, t.sql().one, named.Args{"schedule": name, "key": key})
+	if len(found) == 0 {
+		return row, err
+	}
+	return found[0], port.Of(t.store).Conceal(ctx, found)
+}
+
+// earliest returns the store's clock, and when the first key of a schedule is due. That is zero without keys.
+func (t KeyTable) earliest(ctx context.Context, name string) (now, first time.Time, err error) {
+	if err := t.check(ctx); err != nil {
+		return now, first, err
+	}
+	read := func(r scan.Row, _ *struct{}) error { return r.Scan(scan.Time(&now), scan.Time(&first)) }
+	_, err = sqldb.Find(ctx, t.db, "look for due keys", read, t.sql().earliest, named.Args{"schedule": name})
+	return now, first, err
+}
+
+// lockDue returns the first due rows that nobody else has locked, and the last pause of their schedule.
+func (t KeyTable) lockDue(ctx context.Context, name string, now time.Time, limit int) (rows []KeyRow, pause Command, err error) {
+	var pauses []store.Pause
+	err = t.db.WriteAndLock(ctx,
+		sqldb.Query(&rows, scanKeyRow, t.sql().lockDue, named.Args{"schedule": name, "until": now, "limit": limit}),
+		sqldb.Query(&pauses, scan.Pause, feature.SQL(t.db).commands,
+			named.Args{"lanes": []string{string(stored.SchedulePause)}}, commandReceivers(name)))
+	if err != nil {
+		return nil, pause, fmt.Errorf("lock the due keys: %w", err)
+	}
+	if len(pauses) > 0 {
+		pause = Command{Since: pauses[0].Since, Until: pauses[0].Until}
+	}
+	return rows, pause, nil
+}
+
+// advance writes the steps that have a move. Keys that are due together mostly move alike, so they share a statement.
+func (t KeyTable) advance(ctx context.Context, name string, steps []*keyStep) error {
+	keys := map[keyMove][]string{}
+	for _, s := range steps {
+		if s.move != (keyMove{}) {
+			keys[s.move] = append(keys[s.move], s.row.Key)
+		}
+	}
+	var updates []sqldb.Statement
+	for move, keys := range keys {
+		updates = append(updates, sqldb.Exec(t.sql().advance, named.Args{
+			"schedule": name, "keys": keys, "next_at": move.next, "try_at": move.tryAt,
+			"fired_for": sqldb.OrNull(move.firedFor), "error": sqldb.OrNull(move.failure),
+		}))
+	}
+	if err := t.db.Write(ctx, updates...); err != nil {
+		return fmt.Errorf("advance the keys: %w", err)
+	}
+	return nil
+}
+
+// Names returns the schedules that have keys. It reads one row of each. Old tables and foreign stores have none.
+func (t KeyTable) Names(ctx context.Context) (names []string, err error) {
+	if exists, err := keysFeature.Has(ctx, t.db, "schedule_key"); err != nil || !exists {
+		return nil, err
+	}
+	for after := ""; ; after = names[len(names)-1] {
+		found, err := sqldb.Find(ctx, t.db, "list the schedules with keys", scan.One[string], t.sql().nameAfter, named.Args{"after": after})
+		if len(found) == 0 {
+			return names, err
+		}
+		names = append(names, found[0])
+	}
+}
+
+// MaxCounted is where the counts of a KeySummary stop.
+const MaxCounted = 10_000
+
+// KeySummary describes all keys of a schedule.
+type KeySummary struct {
+	Keys, Overdue, Failing int
+	First                  KeyRow // that relays will try next
+	FirstFailing           KeyRow // that has been due for longest, among those with an error
+}
+
+// Summary is for a schedule from Names. A key is overdue if relays should have tried it by that time.
+func (t KeyTable) Summary(ctx context.Context, name string, overdue time.Time) (KeySummary, error) {
+	var (
+		counts         []KeySummary
+		first, failing []KeyRow
+	)
+	args := named.Args{"schedule": name}
+	scanCounts := func(r scan.Row, s *KeySummary) error { return r.Scan(&s.Keys, &s.Overdue, &s.Failing) }
+	err := t.db.Read(ctx,
+		sqldb.Query(&counts, scanCounts, t.sql().counts, args, named.Args{"until": overdue, "limit": MaxCounted}),
+		sqldb.Query(&first, scanKeyRow, t.sql().first, args),
+		sqldb.Query(&failing, scanKeyRow, t.sql().firstFailing, args))
+	if err != nil {
+		return KeySummary{}, fmt.Errorf("count the keys of schedule %q: %w", name, err)
+	}
+	summary := counts[0]
+	if len(first) > 0 {
+		summary.First = first[0]
+	}
+	if len(failing) > 0 {
+		summary.FirstFailing = failing[0]
+	}
+	err = port.Of(t.store).Conceal(ctx, &summary)
+	return summary, err
+}
+
+// DeleteAll deletes the keys of a schedule from Names. It commits a page at a time, so that no edit waits for long.
+func (t KeyTable) DeleteAll(ctx context.Context, name string) error {
+	args := named.Args{"schedule": name}
+	for {
+		keys, err := sqldb.Find(ctx, t.db, "list the keys", scan.One[string], t.sql().someKeys, args, named.Args{"limit": maxPage})
+		if len(keys) == 0 {
+			return err
+		}
+		if err := t.db.Write(ctx, sqldb.Exec(t.sql().deleteKeys, args, named.Args{"keys": keys})); err != nil {
+			return fmt.Errorf("delete the keys: %w", err)
+		}
+		leaveGap(ctx, t.store)
+	}
+}
