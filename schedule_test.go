@@ -66,3 +66,29 @@ func TestNextTimeRefusesMistakes(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryKeyRefusesMistakes(t *testing.T) {
+	t.Parallel()
+	event := func(string, time.Time) (waybill.Event, error) { return waybill.Event{}, nil }
+	plain := func(time.Time) waybill.Event { return waybill.Event{} }
+	for _, c := range []struct {
+		declare func(*waybill.Registry)
+		want    string
+	}{
+		{func(reg *waybill.Registry) { waybill.EveryKey(reg, "", event) }, "the name is empty"},
+		{func(reg *waybill.Registry) { waybill.EveryKey[waybill.Event](reg, "a", nil) }, "the function is nil"},
+		{func(reg *waybill.Registry) {
+			waybill.EveryKey(reg, "a", func(string, time.Time) (int, error) { return 0, nil })
+		}, "int is not a declared event"},
+		{func(reg *waybill.Registry) { waybill.EveryKey(reg, "keyed", event) }, "used twice"},
+		{func(reg *waybill.Registry) { waybill.EveryKey(reg, "plain", event) }, "used twice"},
+		{func(reg *waybill.Registry) { waybill.Every(reg, "keyed", "@daily", plain) }, "used twice"},
+	} {
+		reg := waybill.NewRegistry()
+		waybill.Every(reg, "plain", "@daily", plain)
+		waybill.EveryKey(reg, "keyed", event)
+		if c.declare(reg); reg.Err() == nil || !strings.Contains(reg.Err().Error(), c.want) {
+			t.Errorf("got %v, want %q", reg.Err(), c.want)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"log/slog"
 	"regexp"
 	"strings"
@@ -10,8 +12,10 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/declare"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 const scheduled = `receivers:
@@ -62,4 +66,44 @@ func TestScheduleErrorsStayText(t *testing.T) {
 	if got := out.String(); !strings.Contains(got, `FAILS: panic: \x1b[2J; DIFFERS: some relays have @hourly`) {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestKeysOfASchedule(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, scheduled)
+		const odd = "o'brien\x1b[2J"
+		reg := waybill.NewRegistry()
+		waybill.EveryKey(reg, "scan", func(key string, _ time.Time) (waybill.Event, error) {
+			if key == odd {
+				return waybill.Event{}, errors.New("no plan for " + key)
+			}
+			return waybill.Event{Name: "scan.due", Payload: []byte("{}")}, nil
+		})
+		st := b.openSQLite(reg)
+		for _, key := range []string{"acme", odd} {
+			change := schedule.KeyChange{Schedule: "scan", Key: key, Spec: "@daily", Now: time.Now().Add(-time.Hour)}
+			if err := st.Transaction(t.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {
+				return schedule.SetKey(ctx, st, port.TxOf(tx), change)
+			}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := schedule.FireKeysAt(t.Context(), st, slog.New(slog.DiscardHandler), time.Now()); err == nil {
+			t.Fatal("no key has failed")
+		}
+		b.receivers = ""
+		for pattern, args := range map[string][]string{
+			`(?m)^scan +2 keys +- +2060-01-01 00:00:00 +0 +"no running relay declares it; FAILS for 1 key, starting with o'brien\\x1b\[2J: no plan`: nil,
+			`(?m)^scan +@daily +2060-01-01 00:00:00 +2060-01-02 00:00:00\n\z`:                                                                      {"--key", "acme"},
+			`(?m)^scan FAILS: "no plan for o'brien\\x1b\[2J"$`:                                                                                       {"--key", odd},
+			`\Ano schedule has this key\n\z`:                                                                                                       {"--key", "nobody"},
+			`\A\[\]\n\z`:                                                                                                                           {"--key", "nobody", "--json"},
+			`"keys": {\s+"count": 2,\s+"overdue": 0,\s+"failing": 1,`:                                                                              {"--json"},
+		} {
+			if got := b.succeeds(append([]string{"schedules"}, args...)...).out; !regexp.MustCompile(pattern).MatchString(got) {
+				t.Errorf("%q:\n%s\nwant %s", args, got, pattern)
+			}
+		}
+	})
 }

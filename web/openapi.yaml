@@ -1605,6 +1605,9 @@ components:
               event:
                   description: Event is the name of the event that it has fired last, or TaskType the type of its Asynq task. Only a running relay knows them.
                   type: string
+              keys:
+                  $ref: '#/components/schemas/ops.ScheduleKeys'
+                  description: Keys is set for a schedule from waybill.EveryKey. That has neither Spec nor Last, and Next is the first of all keys.
               last:
                   description: the latest time that has fired
                   type: string
@@ -1636,6 +1639,50 @@ components:
                   type: string
               task_type:
                   type: string
+      ops.ScheduleKey:
+          type: object
+          required: [key, schedule, spec]
+          properties:
+              error:
+                  description: why Next has not fired
+                  type: string
+              key:
+                  type: string
+              last:
+                  description: the latest time that has fired
+                  type: string
+                  format: date-time
+              next:
+                  description: the first time that has not fired
+                  type: string
+                  format: date-time
+              overdue_seconds:
+                  description: since Next, from 30 seconds on
+                  type: number
+              paused:
+                  description: with its whole schedule
+                  type: boolean
+              schedule:
+                  type: string
+              spec:
+                  type: string
+      ops.ScheduleKeys:
+          type: object
+          required: [count, failing, overdue]
+          properties:
+              count:
+                  type: integer
+              error:
+                  type: string
+              failing:
+                  description: that have an error
+                  type: integer
+              failing_key:
+                  description: FailingKey has been due for longest among those, and Error is its error.
+                  type: string
+              overdue:
+                  description: that no relay has tried, 30 seconds after their time
+                  type: integer
       ops.SchedulePause:
           type: object
           required: [by, fix, reason, since, text]
@@ -2139,6 +2186,11 @@ components:
                       type: integer
               keyed:
                   description: Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
+                  type: array
+                  items:
+                      type: string
+              keyed_schedules:
+                  description: KeyedSchedules are the names that the relay declares with EveryKey. ScheduleErrors covers them too.
                   type: array
                   items:
                       type: string
@@ -3040,6 +3092,14 @@ components:
               at:
                   type: string
                   format: date-time
+              key:
+                  description: that was looked up
+                  type: string
+              key_times:
+                  description: in each schedule that has it
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.ScheduleKey'
               schedules:
                   type: array
                   items:

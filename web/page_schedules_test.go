@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"errors"
 	"html"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/store"
 )
 
 // declareReport declares a schedule, and returns how often its receiver has run.
@@ -149,5 +152,42 @@ func TestAScheduleLeadsToItsRuns(t *testing.T) {
 		b.serve(withoutDeclarations{b.store})
 		runs := b.get("rita", b.link(b.get("rita", "schedules"), "deliveries?q="))
 		b.shows(runs, 200, "All 1 ", "succeeded report.mail report.due")
+	})
+}
+
+func TestTheKeysOfASchedule(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		waybill.EveryKey(b.store.Info().Registry, "scan", func(key string, _ time.Time) (waybill.Event, error) {
+			if key == hostile {
+				return waybill.Event{}, errors.New("no plan for SECRET")
+			}
+			return order, nil
+		})
+		for _, key := range []string{"acme", hostile} {
+			if err := b.store.Transaction(t.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {
+				return schedule.SetKey(ctx, b.store, port.TxOf(tx), schedule.KeyChange{Schedule: "scan", Key: key, Spec: "* * * * *"})
+			}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(59 * time.Second)
+		b.work()
+		time.Sleep(40 * time.Second)
+		list := b.get("oscar", "schedules")
+		b.shows(list, 200, "scan 2 keys", "Failing for 1 key", "Look up")
+		b.lacks(list, "Run now: scan")
+		one := b.link(list, "schedules?key=")
+		b.shows(b.get("oscar", one), 200, "Times of", "* * * * *", "overdue by")
+		b.shows(b.get("rita", "schedules?key=nobody"), 200, "No schedule has the key nobody")
+		b.shows(b.get("rita", "api/schedules?key=acme"), 200, `"key_times"`, `"last":"2060-01-01T00:01:00Z"`)
+		b.shows(b.get("rita", "api/schedules?key=%00"), 400, "NUL")
+		for user := range users {
+			for _, page := range []string{"", "schedules", one, "api/" + one, "api/status"} {
+				body := b.get(user, page).body
+				if strings.Contains(body, hostile) || strings.Contains(body, "SECRET") != users[user].Payloads {
+					t.Errorf("%s sees on page %q:\n%s", user, page, body)
+				}
+			}
+		}
 	})
 }

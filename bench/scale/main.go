@@ -106,7 +106,7 @@ type benchCase struct {
 var cases = []benchCase{
 	{"capacity", (*bench).capacity}, {"databases", (*bench).databases}, {"memory", (*bench).memory},
 	receivers.named("receivers"), backlog.named("backlog"), due.named("due"), claimed.named("claimed"),
-	expired.named("expired"), labels.named("labels"), history.named("history"),
+	expired.named("expired"), labels.named("labels"), history.named("history"), {"keys", (*bench).keys},
 	{"snapshot", (*bench).besideSnapshot},
 }
 

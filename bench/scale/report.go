@@ -13,6 +13,7 @@ type report struct {
 	Databases []sized      `json:"databases,omitempty"`
 	Sizes     []comparison `json:"sizes,omitempty"`
 	Memory    []footprint  `json:"memory,omitempty"`
+	Keys      []keyFigures `json:"keys,omitempty"`
 }
 
 // print writes the tables in Markdown.
@@ -40,6 +41,12 @@ func (r report) print(out io.Writer) {
 	})
 	table(out, r.Memory, "deliveries | live heap | all memory of Go | goroutines", func(f footprint) []string {
 		return []string{whole(float64(f.Deliveries)), size(float64(f.Heap)), size(float64(f.Total)), fmt.Sprint(f.Goroutines)}
+	})
+	table(out, r.Keys, "keys due together | fired a second | FireAll | peak heap | longest edit | buffers of an idle look", func(k keyFigures) []string {
+		return []string{
+			whole(float64(k.Keys)), whole(k.Rate), whole(k.FireAllRate), size(k.Heap), whole(k.LongestEdit) + " ms",
+			fmt.Sprintf("%.0f with 10 keys, %.0f with %s", k.FewBuffers, k.IdleBuffers, whole(float64(k.IdleKeys))),
+		}
 	})
 }
 

@@ -19,7 +19,7 @@ func TestAllCases(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r report
-	if err := json.Unmarshal(out.Bytes(), &r); err != nil || len(r.Sizes) != 8 || len(r.Capacity) != 4 || len(r.Databases) != 3 || len(r.Memory) != 5 {
+	if err := json.Unmarshal(out.Bytes(), &r); err != nil || len(r.Sizes) != 8 || len(r.Capacity) != 4 || len(r.Databases) != 3 || len(r.Memory) != 5 || len(r.Keys) != 2 {
 		t.Fatalf("the report is incomplete: %v: %s", err, &out)
 	}
 	for _, c := range r.Sizes {

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,8 +124,9 @@ func keysIn(ctx context.Context, st store.Store, tx waybill.Tx, name, key string
 
 // checkCall requires the declaration, because nothing would fire for a misspelled name.
 func (t KeyTable) checkCall(ctx context.Context, name, key string) error {
-	if !keyed.Has(t.store.Info().Registry, name) {
-		return errors.New("the schedule is not declared: correct its name, or call waybill.EveryKey first")
+	if reg := t.store.Info().Registry; !keyed.Has(reg, name) {
+		// The program of an Outbox declares its schedules after the store has checked the registry.
+		return cmp.Or(reg.Err(), errors.New("the schedule is not declared: correct its name, or call waybill.EveryKey first"))
 	}
 	if err := CheckKey(key); err != nil {
 		return err

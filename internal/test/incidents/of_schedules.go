@@ -1,13 +1,17 @@
 package incidents
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/status/problem"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 func (s *Shop) declareSchedule(reg *waybill.Registry) {
@@ -27,6 +31,18 @@ func (s *Shop) startSchedule(offset time.Duration) {
 }
 
 func (s *Shop) fireSchedules() { s.must(schedule.FireAt(s.t.Context(), s.program, quiet, s.now())) }
+
+// startKeys deploys a schedule with keys, and sets a key that is overdue by the present.
+func (s *Shop) startKeys(failure error) {
+	waybill.EveryKey(s.program.Info().Registry, s.Schedule, func(string, time.Time) (waybill.Event, error) {
+		return eventOf(s.Key), failure
+	})
+	s.relay.Queue.KeyedSchedules = []string{s.Schedule}
+	s.at(-3 * time.Hour)
+	s.must(s.program.Transaction(s.t.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {
+		return schedule.SetKey(ctx, s.program, port.TxOf(tx), schedule.KeyChange{Schedule: s.Schedule, Key: s.Key, Spec: "@hourly"})
+	}))
+}
 
 func pauseSchedule(s *Shop) {
 	s.startSchedule(-time.Minute)
@@ -81,6 +97,14 @@ var _ = register([]Incident{{
 	},
 	repair: redeploy,
 	Advice: []Advice{{Command: "schedules", Shows: "dedupe key"}},
+}, {
+	Kind: problem.ScheduleFailing, Cause: "a key", setups: ordinary,
+	begin: func(s *Shop) {
+		s.startKeys(errors.New("no such plan"))
+		s.at(-2 * time.Hour)
+		_ = schedule.FireKeysAt(s.t.Context(), s.program, quiet, s.now()) // the row keeps the error
+	},
+	Advice: []Advice{{Command: "schedules --key", Shows: "no such plan"}},
 }, {
 	Kind: problem.Clock, Cause: "a schedule", setups: ordinary,
 	begin: func(s *Shop) {
