@@ -72,7 +72,7 @@ func TestPageHasTheExamplesThatRun(t *testing.T) {
 	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(page, -1)
 	files := []string{
 		"publish_test.go", "publish_test.go", "chain_test.go", "inbox_test.go", "debounce_test.go", "priority_test.go",
-		"schedule_test.go", "result_test.go", "result_test.go",
+		"job_test.go",
 	}
 	if len(blocks) != len(files) {
 		t.Fatalf("the page has %d examples, want %d", len(blocks), len(files))
