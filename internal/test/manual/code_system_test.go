@@ -22,6 +22,8 @@ import (
 
 var goBlock = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
+var partOfAProgram = regexp.MustCompile(`newFranzGo\(|^package tenants|serve\(ctx`)
+
 // All blocks of Go code must compile. Blocks without a package clause can use the names and
 // imports of testdata/names.go, and the declarations of earlier blocks on their page.
 func TestCode(t *testing.T) {
@@ -43,15 +45,11 @@ func TestCode(t *testing.T) {
 	packages := importer.ForCompiler(files, "gc", compiled(t, common.Imports))
 
 	for path, page := range pages(t) {
-		imports := imports
-		if path == "from-asynq.md" { // as in the reader's program, asynq is Asynq's own package there
-			imports = strings.Replace(imports, `"github.com/waybill-go/waybill/backend/asynq"`, `"github.com/hibiken/asynq"`, 1)
-		}
 		var earlier []*ast.File
 		for _, at := range goBlock.FindAllStringSubmatchIndex(page, -1) {
 			code := page[at[2]:at[3]]
-			// These need the other files of their examples, whose tests run them.
-			if strings.Contains(code, "newFranzGo(") || strings.HasPrefix(code, "package tenants") {
+			// These need the other files of their programs, which other tests build and run.
+			if partOfAProgram.MatchString(code) {
 				continue
 			}
 			place := fmt.Sprintf("%s:%d", path, strings.Count(page[:at[2]], "\n")+1)

@@ -3,10 +3,10 @@
 package manual_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -15,13 +15,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/backend/local"
-	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
 type OrderPlaced struct {
@@ -73,30 +70,6 @@ func schedulingExample(ctx context.Context, pool *pgxpool.Pool) error {
 	})
 }
 
-func sqliteExample(ctx context.Context, path string, sendReceipt func(context.Context, OrderPlaced) error) error {
-	reg := waybill.NewRegistry()
-	waybill.Declare[OrderPlaced](reg, "order.placed")
-	waybill.On(reg, "mail.receipt", sendReceipt)
-	st, err := sqlite.Open(ctx, path, reg, sqlite.Options{StandardTimes: true}) // creates the file and the tables
-	if err != nil {
-		return err
-	}
-	defer st.Close()
-
-	tx, err := st.DB().BeginTx(ctx, nil) // also for your own tables
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback()
-	if _, err := st.Fire(ctx, waybill.FromSQL(tx), OrderPlaced{ID: 7}); err != nil {
-		return err
-	}
-	if err := tx.Commit(); err != nil {
-		return err
-	}
-	return bridge.Run(ctx, st, local.New()) // delivers until ctx ends
-}
-
 // checkExample fails unless a test file has the first Go block after a heading of a page, as declarations
 // or as the body of a function. An empty heading selects the first block of the page.
 func checkExample(t *testing.T, file, page, heading string) {
@@ -110,6 +83,7 @@ func checkExample(t *testing.T, file, page, heading string) {
 	if block == nil {
 		t.Fatalf("%s has no example after %q", page, heading)
 	}
+	source = bytes.ReplaceAll(source, []byte("hibiken."), []byte("asynq.")) // in the manual, asynq is always Asynq's package
 	unindented := strings.ReplaceAll(string(source), "\n\t", "\n")
 	if !strings.Contains(string(source), block[1]) && !strings.Contains(unindented, block[1]) {
 		t.Fatalf("the example of %s differs from the one that runs in %s:\n%s", page, file, block[1])
@@ -160,21 +134,5 @@ func TestExamplesOnPostgres(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 		})
-	}
-}
-
-func TestExampleOnSQLite(t *testing.T) {
-	t.Parallel()
-	checkExample(t, "examples_system_test.go", "sqlite.md", "")
-	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
-	defer stop()
-	var got OrderPlaced
-	err := sqliteExample(ctx, filepath.Join(t.TempDir(), "shop.db"), func(_ context.Context, order OrderPlaced) error {
-		got = order
-		stop()
-		return nil
-	})
-	if err != nil || got.ID != 7 {
-		t.Errorf("delivered order %d, %v, want order 7", got.ID, err)
 	}
 }

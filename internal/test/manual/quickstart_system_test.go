@@ -27,10 +27,10 @@ import (
 func TestQuickstarts(t *testing.T) {
 	t.Parallel()
 	for page, variables := range map[string]func(*testing.T) []string{
-		"quickstart.md":        func(t *testing.T) []string { return []string{shopInPostgres(t), ownRedis(t)} },
-		"backends/river.md":    func(t *testing.T) []string { return []string{shopInPostgres(t), "WAYBILL_BACKEND=river:"} },
-		"quickstart-mysql.md":  func(t *testing.T) []string { return []string{shopInMySQL(t), ownRedis(t)} },
-		"quickstart-sqlite.md": func(*testing.T) []string { return []string{"WAYBILL_STORE=sqlite:shop.db"} },
+		"quickstart.md":     func(t *testing.T) []string { return []string{shopInPostgres(t), ownRedis(t)} },
+		"backends/river.md": func(t *testing.T) []string { return []string{shopInPostgres(t), "WAYBILL_BACKEND=river:"} },
+		"mysql.md":          func(t *testing.T) []string { return []string{shopInMySQL(t), ownRedis(t)} },
+		"sqlite.md":         func(*testing.T) []string { return []string{"WAYBILL_STORE=sqlite:shop.db"} },
 	} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
@@ -49,7 +49,7 @@ func TestQuickstarts(t *testing.T) {
 				}
 				return string(out)
 			}
-			if page != "quickstart-sqlite.md" {
+			if page != "sqlite.md" {
 				run("migrate")
 			}
 			program := exec.Command(binary)
@@ -95,7 +95,7 @@ func shopInPostgres(t *testing.T) string {
 func shopInMySQL(t *testing.T) string {
 	database := services.MySQL(t)
 	user, address := services.MySQLUser(t, database)
-	_, statements, _ := strings.Cut(sqlBlock.FindStringSubmatch(pages(t)["quickstart-mysql.md"])[1], "GRANT")
+	_, statements, _ := strings.Cut(sqlBlock.FindStringSubmatch(pages(t)["mysql.md"])[1], "GRANT")
 	statements = strings.NewReplacer("'shop'@'localhost'", user, "shop.", "").Replace(statements)
 	services.MySQLExec(t, database, "REVOKE ALL ON * FROM "+user+"; GRANT"+statements)
 	return "DATABASE_URL=" + services.MySQLConfig(t, address).FormatDSN()
@@ -103,34 +103,39 @@ func shopInMySQL(t *testing.T) string {
 
 var changedLine = regexp.MustCompile(`(?m)^-(\t.*)\n\+(\t.*)$`)
 
-// buildPage builds a quickstart's program with another address, and returns the path of the binary. For any other page,
-// it builds the program of quickstart.md with the lines that the page's diff changes.
+// buildPage builds the quickstart's program with another address, and returns the path of the binary. A database's page
+// has its own shop.go, and River's has a diff.
 func buildPage(t *testing.T, page, address string) string {
 	t.Helper()
 	all := pages(t)
-	quickstart := "quickstart.md"
-	if strings.HasPrefix(page, "quickstart") {
-		quickstart = page
+	files := goBlock.FindAllStringSubmatch(all["quickstart.md"], -1)
+	mainFile, code := files[0][1], files[1][1]
+	if _, section, found := strings.Cut(all[page], "\n## Quickstart\n"); found {
+		code = goBlock.FindStringSubmatch(section)[1]
 	}
-	code := strings.ReplaceAll(goBlock.FindStringSubmatch(all[quickstart])[1], "localhost:8080", address)
-	for _, line := range changedLine.FindAllStringSubmatch(all[page], -1) {
+	code = strings.ReplaceAll(code, "localhost:8080", address)
+	_, diff, _ := strings.Cut(all[page], "### Run it")
+	for _, line := range changedLine.FindAllStringSubmatch(diff, -1) {
 		if !strings.Contains(code, line[1]) {
 			t.Fatalf("%s changes a line that the quickstart lacks: %s", page, line[1])
 		}
 		code = strings.Replace(code, line[1], line[2], 1)
 	}
 	dir := t.TempDir()
-	source, binary := filepath.Join(dir, "main.go"), filepath.Join(dir, "shop")
+	mainPath, shopPath, binary := filepath.Join(dir, "main.go"), filepath.Join(dir, "shop.go"), filepath.Join(dir, "shop")
 	here, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
 	}
 	// An overlay puts the program into this module, without a file in the checkout.
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{filepath.Join(here, "page", "main.go"): source}})
+	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{
+		filepath.Join(here, "page", "main.go"): mainPath,
+		filepath.Join(here, "page", "shop.go"): shopPath,
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, text := range map[string][]byte{source: []byte(code), filepath.Join(dir, "overlay.json"): overlay} {
+	for path, text := range map[string][]byte{mainPath: []byte(mainFile), shopPath: []byte(code), filepath.Join(dir, "overlay.json"): overlay} {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -24,7 +24,7 @@ import (
 	"github.com/alicebob/miniredis/v2"
 	trmsql "github.com/avito-tech/go-transaction-manager/drivers/sql/v2"
 	"github.com/avito-tech/go-transaction-manager/trm/v2/manager"
-	hibiken "github.com/hibiken/asynq"
+	"github.com/hibiken/asynq"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -46,7 +46,6 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/amqp"
 	waybillamqp "github.com/waybill-go/waybill/backend/amqp"
-	"github.com/waybill-go/waybill/backend/asynq"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	asynqmetrics "github.com/waybill-go/waybill/backend/asynq/metrics"
 	"github.com/waybill-go/waybill/backend/backendtest"
@@ -101,13 +100,13 @@ var (
 		InsertTx(context.Context, pgx.Tx, any, any) (any, error)
 	}
 	outbox *waybillasynq.Outbox
-	client *hibiken.Client
-	task   *hibiken.Task
+	client *asynq.Client
+	task   *asynq.Task
 	mux    *http.ServeMux
 )
 
 func currentUser(*http.Request) (name string, loggedIn bool)
-func handleReceipt(context.Context, *hibiken.Task) error
+func handleReceipt(context.Context, *asynq.Task) error
 func sendReceipt(context.Context, OrderPlaced) error
 func sendCode(context.Context, OrderPlaced) error
 func sendReminder(context.Context, OrderPlaced) error
@@ -115,7 +114,7 @@ func syncToCRM(context.Context, OrderPlaced) error
 func sendReport(context.Context, time.Time) error
 func sendWebhook(ctx context.Context, event OrderPlaced, target string) error
 func subscribers(context.Context, OrderPlaced) ([]waybill.Target, error)
-func newMux() *hibiken.ServeMux
+func newMux() *asynq.ServeMux
 func signUp(*testing.T, waybillasynq.Client)
 func saveOrder(context.Context, pgx.Tx, OrderPlaced) error
 func receivers(*mailer) *waybill.Registry
