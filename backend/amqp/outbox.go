@@ -42,10 +42,15 @@ type OutboxOptions struct {
 	// default is 128 MiB on RabbitMQ 3 and 16 MiB on later versions, so if you don't set it, Publish has to ask the
 	// server for its version whenever a body exceeds 16 MiB.
 	MaxMessageSize int
-	// GatherFor is how long a busy Outbox lets messages accumulate, so that it can publish them together. A longer time
-	// saves CPU in your program and your database, and adds about half of it to the median latency. The Outbox is busy
-	// once it has published three messages within this time, so a lone message never waits, and neither does a backlog.
-	// It defaults to 60ms, and can be at most a second. A negative value turns gathering off.
+	// GatherFor is how long a busy Outbox lets messages accumulate, so that it can publish them together. That takes three
+	// SQL statements however many there are, so a longer time saves CPU in your program and your database, but adds about
+	// half of it to the median latency.
+	//
+	// The Outbox is busy once it has published three messages within this time, so a lone message never waits, and
+	// neither does a backlog. If a wait brings only one message, as it does when your program needs a reply before it
+	// sends the next request, the Outbox publishes without waiting for the next second or so.
+	//
+	// GatherFor defaults to 60ms, and can be at most a second. A negative value turns gathering off.
 	GatherFor time.Duration
 	// Metrics measures this process's polls and its attempts to publish. Pass the result of metrics.New.
 	Metrics Metrics

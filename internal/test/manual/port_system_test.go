@@ -125,7 +125,6 @@ func TestEnqueueAndShutDown(t *testing.T) {
 func TestWrappersOfThePool(t *testing.T) {
 	t.Parallel()
 	checkExample(t, repository+"examples/asynq-after/db.go", "from-asynq.md", "### If your repositories hold the pool")
-	checkExample(t, "../sqlmodule/repositories/db.go", "from-asynq.md", "**With `database/sql`**")
 }
 
 func TestOpenEitherDatabase(t *testing.T) {

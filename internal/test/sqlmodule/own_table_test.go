@@ -94,7 +94,7 @@ func TestReplaceOwnTable(t *testing.T) {
 	must(db.Exec(`CREATE TABLE outbox (id bigserial PRIMARY KEY, routing_key text, body jsonb, sent_at timestamptz);
 		INSERT INTO outbox (routing_key, body) SELECT 'order.placed', to_jsonb(n) FROM generate_series(1, 12) AS n;
 		UPDATE outbox SET sent_at = now() WHERE id <= 2`))
-	migrateWithGoose(t, db, section)
+	migrateWithGoose(t, db)
 	count := func(query string) (n int) {
 		check(db.QueryRow("SELECT count(*) FROM " + query).Scan(&n))
 		return n
@@ -175,8 +175,8 @@ func ownTableSection(t *testing.T) string {
 	page := string(must(os.ReadFile("../../../docs/rabbitmq-outbox.md")))
 	_, section, _ := strings.Cut(page, "## Replace your own outbox table")
 	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(section, -1)
-	if len(blocks) != 2 {
-		t.Fatalf("the section has %d examples, want 2", len(blocks))
+	if len(blocks) != 1 {
+		t.Fatalf("the section has %d examples, want 1", len(blocks))
 	}
 	for _, block := range blocks {
 		if !strings.Contains(string(must(os.ReadFile("own_table_test.go"))), block[1]) {
@@ -186,13 +186,14 @@ func ownTableSection(t *testing.T) string {
 	return section
 }
 
-// migrateWithGoose runs the commands of the section that write the migration, and applies it with goose's library.
-func migrateWithGoose(t *testing.T, db *sql.DB, section string) {
+// migrateWithGoose runs the commands of docs/operate/migrations.md that write the migration, and applies it with goose's library.
+func migrateWithGoose(t *testing.T, db *sql.DB) {
 	t.Helper()
 	dir := t.TempDir()
+	page := string(must(os.ReadFile("../../../docs/operate/migrations.md")))
 	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../../..", "-ldflags=-s", "-o", dir, "./cmd/bridge")
-	commands := regexp.MustCompile(`(?m)^    (echo|bridge) .*$`).FindAllString(section, -1)
-	write := exec.CommandContext(t.Context(), "sh", "-ec", "mkdir migrations\n"+strings.Join(commands, "\n"))
+	commands := regexp.MustCompile(`(?m)^    (echo|bridge) .*$`).FindAllString(page, 2)
+	write := exec.CommandContext(t.Context(), "sh", "-ec", "mkdir migrations\ncd migrations\n"+strings.Join(commands, "\n"))
 	write.Dir, write.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
 	for _, command := range []*exec.Cmd{build, write} {
 		if out, err := command.CombinedOutput(); err != nil {

@@ -116,13 +116,13 @@ func TestOpenWarnsOfSecondSQLiteLibrary(t *testing.T) {
 	}
 }
 
-// placeWithGORM is the example of docs/sqlite-gorm.md.
+// placeWithGORM follows the advice of docs/sqlite-gorm.md.
 func placeWithGORM(ctx context.Context, st *sqlite.Store, id int64) error {
-	db, err := gorm.Open(gormsqlite.Dialector{Conn: st.DB()}) // gormsqlite is gorm.io/driver/sqlite
+	db, err := gorm.Open(gormsqlite.Dialector{Conn: st.DB()})
 	if err != nil {
 		return err
 	}
-	if err := migrateModels(db, &order{}); err != nil { // see "Migrate without foreign keys"
+	if err := migrateModels(db, &order{}); err != nil {
 		return err
 	}
 	return db.Transaction(func(tx *gorm.DB) error {
@@ -146,11 +146,4 @@ func TestGORMOnSQLiteStore(t *testing.T) {
 		t.Error(err)
 	}
 	expectTrue(t, st.DB(), "count(*) = 2 AND (SELECT count(*) FROM shop_order) = 2 FROM waybill_event")
-
-	words := func(path string) string { return strings.Join(strings.Fields(string(must(os.ReadFile(path)))), " ") }
-	_, example, _ := strings.Cut(words("sqlite_test.go"), "id int64) error { ")
-	example, _, _ = strings.Cut(example, " } func ")
-	if !strings.Contains(words("../../../docs/sqlite-gorm.md"), example) {
-		t.Errorf("docs/sqlite-gorm.md lacks the example: %s", example)
-	}
 }
