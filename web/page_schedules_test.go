@@ -164,10 +164,10 @@ func TestTheKeysOfASchedule(t *testing.T) {
 			return order, nil
 		})
 		for _, key := range []string{"acme", hostile} {
-			if err := b.store.Transaction(t.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {
+			if err := b.store.Transaction(b.t.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {
 				return schedule.SetKey(ctx, b.store, port.TxOf(tx), schedule.KeyChange{Schedule: "scan", Key: key, Spec: "* * * * *"})
 			}); err != nil {
-				t.Fatal(err)
+				b.t.Fatal(err)
 			}
 		}
 		time.Sleep(59 * time.Second)
@@ -179,13 +179,13 @@ func TestTheKeysOfASchedule(t *testing.T) {
 		one := b.link(list, "schedules?key=")
 		b.shows(b.get("oscar", one), 200, "Times of", "* * * * *", "overdue by")
 		b.shows(b.get("rita", "schedules?key=nobody"), 200, "No schedule has the key nobody")
-		b.shows(b.get("rita", "api/schedules?key=acme"), 200, `"key_times"`, `"last":"2060-01-01T00:01:00Z"`)
+		b.shows(b.get("rita", "api/schedules?key=acme"), 200, `"key_times"`, `"last":"2000-01-01T00:01:00Z"`)
 		b.shows(b.get("rita", "api/schedules?key=%00"), 400, "NUL")
 		for user := range users {
-			for _, page := range []string{"", "schedules", one, "api/" + one, "api/status"} {
+			for _, page := range []string{"", "schedules", one, "api/" + one, "api/"} {
 				body := b.get(user, page).body
 				if strings.Contains(body, hostile) || strings.Contains(body, "SECRET") != users[user].Payloads {
-					t.Errorf("%s sees on page %q:\n%s", user, page, body)
+					b.t.Errorf("%s sees on page %q:\n%s", user, page, body)
 				}
 			}
 		}

@@ -59,6 +59,7 @@ import (
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
+	"github.com/waybill-go/waybill/schedule"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"

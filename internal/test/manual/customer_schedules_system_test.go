@@ -1,0 +1,157 @@
+//go:build system || soak
+
+package manual_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/hibiken/asynq"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/schedule"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+	"github.com/waybill-go/waybill/waybilltest"
+	"github.com/waybill-go/waybill/waybilltest/asynqtest"
+)
+
+type ReportDue struct {
+	Customer string
+	At       time.Time
+}
+
+func declareReports(reg *waybill.Registry) {
+	waybill.Declare[ReportDue](reg, "report.due")
+	waybill.EveryKey(reg, "report", func(customer string, at time.Time) (ReportDue, error) {
+		return ReportDue{customer, at}, nil
+	})
+}
+
+func saveSettings(ctx context.Context, st *postgres.Store, tx pgx.Tx, customer, cron, zone string) error {
+	if cron == "" {
+		return schedule.Delete(ctx, st, tx, "report", customer)
+	}
+	return schedule.Set(ctx, st, tx, "report", customer, "CRON_TZ="+zone+" "+cron)
+}
+
+func moveSchedules(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, customers []string) error {
+	for _, customer := range customers {
+		err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+			var cron, zone string // the lock keeps this from overwriting a newer edit
+			row := tx.QueryRow(ctx, `SELECT cron, zone FROM settings WHERE customer = $1 FOR UPDATE`, customer)
+			if err := row.Scan(&cron, &zone); err != nil {
+				return err
+			}
+			return saveSettings(ctx, st, tx, customer, cron, zone)
+		})
+		if errors.Is(err, schedule.ErrInvalid) || errors.Is(err, pgx.ErrNoRows) {
+			slog.Warn("schedule not moved", "customer", customer, "error", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func mailReport(ctx context.Context, tx pgx.Tx, due ReportDue) error { // declared with waybill.OnTx
+	err := tx.QueryRow(ctx, `SELECT FROM settings WHERE customer = $1`, due.Customer).Scan()
+	if errors.Is(err, pgx.ErrNoRows) {
+		return schedule.Delete(ctx, store.From(ctx), tx, "report", due.Customer)
+	} else if err != nil {
+		return err
+	}
+	return sendReport(ctx, due.At)
+}
+
+func declareDigests(reg *waybill.Registry, outbox *waybillasynq.Outbox) {
+	waybill.EveryKey(reg, "digest", func(user string, _ time.Time) (waybill.Envelope, error) {
+		return outbox.Event(asynq.NewTask("digest", []byte(user)), asynq.MaxRetry(3))
+	})
+}
+
+func saveDigestTime(ctx context.Context, st *postgres.Store, tx pgx.Tx, user, cronspec string) error {
+	return schedule.Set(ctx, st, tx, "digest", user, cronspec)
+}
+
+var reportsSent []time.Time
+
+func sendReport(_ context.Context, at time.Time) error {
+	reportsSent = append(reportsSent, at)
+	return nil
+}
+
+func TestExamplesOfCustomerSchedules(t *testing.T) {
+	t.Parallel()
+	for _, heading := range []string{"# A schedule", "## Move existing", "## End the schedule"} {
+		checkExample(t, "customer_schedules_system_test.go", "customer-schedules.md", heading)
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, pool, reg := t.Context(), services.Pool(t, services.Postgres(t)), waybill.NewRegistry()
+	declareReports(reg)
+	waybill.OnTx(reg, "report.mail", mailReport)
+	_, err := postgres.Migrate(ctx, pool)
+	must(err)
+	st, err := postgres.Open(ctx, pool, reg)
+	must(err)
+	waybilltest.Use(t, st)
+	_, err = pool.Exec(ctx, `CREATE TABLE settings (customer, cron, zone) AS VALUES ('acme', '0 6 * * *', 'Asia/Tokyo'),
+		('gone', '@daily', 'UTC'), ('off', '', 'UTC'), ('typo', '0 6 * * *', 'Asia/Tokio')`)
+	must(err)
+	for range 2 {
+		must(moveSchedules(ctx, st, pool, []string{"typo", "missing", "acme", "gone", "off"}))
+	}
+	_, err = pool.Exec(ctx, `DELETE FROM settings WHERE customer = 'gone'`)
+	must(err)
+
+	reportsSent = nil
+	for _, want := range []int{2, 1} {
+		waybilltest.Advance(t, st, 24*time.Hour)
+		if got := waybilltest.Deliver(t, st); got != (waybilltest.Delivered{Succeeded: want}) {
+			t.Errorf("delivered %+v, want %d", got, want)
+		}
+	}
+	if len(reportsSent) != 2 || reportsSent[0].Hour() != 21 {
+		t.Errorf("sent reports for %v, want two for 06:00 in Tokyo", reportsSent)
+	}
+}
+
+func TestExampleOfAPeriodicTaskManager(t *testing.T) {
+	t.Parallel()
+	checkExample(t, "customer_schedules_system_test.go", "asynq-outbox.md", "## Periodic tasks")
+	reg := waybill.NewRegistry()
+	st, tx := waybilltest.Postgres(t, services.Pool(t, services.Postgres(t)), reg)
+	outbox, err := waybillasynq.NewOutbox(st, asynqtest.Redis(t), asynq.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	declareDigests(reg, outbox)
+	var digests []string
+	asynqtest.Serve(t, outbox, asynq.HandlerFunc(func(_ context.Context, task *asynq.Task) error {
+		digests = append(digests, string(task.Payload()))
+		return nil
+	}))
+	if err := saveDigestTime(t.Context(), st, tx, "ann", "@every 24h"); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		waybilltest.Advance(t, st, 24*time.Hour)
+		waybilltest.Deliver(t, st)
+	}
+	if fmt.Sprint(digests) != "[ann ann]" {
+		t.Errorf("tasks ran for %q", digests)
+	}
+}
