@@ -30,6 +30,7 @@ func TestListsKeepTheArchivedFacts(t *testing.T) {
 	checkArchive(t, "8b2c6d6c", "2834864d63d73da040ce3558c311abc3308cfa6a9beb46d84fa2a8dce0d751a7")
 	checkArchive(t, "74301cee", "25b5fe35a3d3d9fe2689ec2fd597f6768f2422bd54f56d1e3bcf1901e7a3ea41")
 	checkArchive(t, "79014ad7", "5c0aa4b335c099551e31bae2f190722d17c0e99f0891a4610955c53cc8ad8406")
+	checkArchive(t, "96a121b1", "be4e16d367b4f5403fb95bdc447e7fb3f1f364a65462de52f7a2aa29a2c575d5")
 }
 
 // corrected has the wrong results that CHANGELOG.md names, by their list.
