@@ -26,9 +26,10 @@ func databaseOfFormat2(t *testing.T) (url string) {
 func TestStepCountsOnlyWhenItIsComplete(t *testing.T) {
 	t.Parallel()
 	statements := defaultNamespace.Statements(2)
-	ofStep3, step4 := []string{"batch.parent_id", "delivery.may_finish"}, len(defaultNamespace.Statements(3))
+	ofStep3 := []string{"batch.parent_id", "delivery.may_finish"}
+	lastOf := func(step int) int { return len(statements) - len(defaultNamespace.Statements(step)) - 1 }
 	for done, columns := range map[int][]string{
-		2: ofStep3, len(statements) - step4 - 1: ofStep3, len(statements) - 1: {sqldb.Format9},
+		2: ofStep3, lastOf(3): ofStep3, lastOf(4): {sqldb.Format9}, lastOf(5): {"schedule_key", "shared_rate"},
 	} {
 		for name, finish := range map[string]func(t *testing.T, url string){
 			"script": func(t *testing.T, url string) { services.MySQLExec(t, url, schema.Script(defaultNamespace.Steps(2))) },
