@@ -14,34 +14,37 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-// statisticsReads is a tracer that counts the statements with serverSQL.
-type statisticsReads struct{ atomic.Int64 }
+// statementCount is a tracer that counts the statements that contain a text.
+type statementCount struct {
+	atomic.Int64
+	part string
+}
 
-func (r *statisticsReads) count(text string) {
-	if strings.Contains(text, serverSQL) {
+func (r *statementCount) count(text string) {
+	if strings.Contains(text, r.part) {
 		r.Add(1)
 	}
 }
 
-func (r *statisticsReads) TraceQueryStart(ctx context.Context, _ *pgx.Conn, query pgx.TraceQueryStartData) context.Context {
+func (r *statementCount) TraceQueryStart(ctx context.Context, _ *pgx.Conn, query pgx.TraceQueryStartData) context.Context {
 	r.count(query.SQL)
 	return ctx
 }
 
-func (r *statisticsReads) TraceBatchQuery(_ context.Context, _ *pgx.Conn, query pgx.TraceBatchQueryData) {
+func (r *statementCount) TraceBatchQuery(_ context.Context, _ *pgx.Conn, query pgx.TraceBatchQueryData) {
 	r.count(query.SQL)
 }
 
-func (*statisticsReads) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
+func (*statementCount) TraceBatchStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceBatchStartData) context.Context {
 	return ctx
 }
-func (*statisticsReads) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
-func (*statisticsReads) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
+func (*statementCount) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
+func (*statementCount) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData) {}
 
 func TestChecksOfUnchangedLocksRarelyReadTheStatistics(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b, reads := setup(t, 1), new(statisticsReads)
+		b, reads := setup(t, 1), &statementCount{part: serverSQL}
 		config := services.PoolConfig(t, b.pool.Config().ConnString())
 		config.ConnConfig.Tracer = reads
 		pool, err := pgxpool.NewWithConfig(t.Context(), config)
