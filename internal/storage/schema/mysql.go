@@ -55,6 +55,9 @@ func (m MySQL) Inspect(query Query) (State, error) {
 	if err == nil {
 		err = state.chooseFormat(versions, strconv.Itoa)
 	}
+	if err == nil {
+		err = m.checkAddedTables(&state, query)
+	}
 	if err := cmp.Or(err, state.checkAdopted()); err != nil {
 		return state, err
 	}

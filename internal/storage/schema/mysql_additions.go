@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
 // MySQL commits each ALTER TABLE by itself, so a step can be half done. And unlike MariaDB, it doesn't have
@@ -55,10 +57,31 @@ func (m MySQL) FormatAfter(known int, query Query) (int, error) {
 	if err != nil || state.chooseFormat(versions, strconv.Itoa) != nil || state.Format <= known {
 		return known, err
 	}
+	if err := m.checkAddedTables(&state, query); err != nil {
+		return known, err
+	}
 	if err := m.checkColumns(&state, query); err != nil {
 		return known, err
 	}
 	return state.Format, nil
+}
+
+// checkAddedTables lowers the format if a table of a later step is missing or belongs to the application. For example,
+// a dump lacks the table if its user only has grants on the older ones.
+func (m MySQL) checkAddedTables(state *State, query Query) error {
+	for _, added := range mysqlAdditions() {
+		if added.kind != "TABLE" || added.format > state.Format {
+			continue
+		}
+		columns, err := probeColumns(query, m.named(added.name), firstColumns(mysqlCreations(), added.name))
+		if err != nil && sqldb.KindOf(err) != sqldb.NoTable {
+			return err
+		}
+		if len(columns) == 0 {
+			state.Format = added.format - 1
+		}
+	}
+	return nil
 }
 
 // checkColumns lowers the format if a table lacks an added column, for example after that table alone was restored.

@@ -77,7 +77,7 @@ func TestClashAtTheFirstInstall(t *testing.T) {
 	})
 }
 
-// MySQL has all its tables from the first step on.
+// MySQL had all its tables from the first step on, until those of TestClashWithATableOfFormat10.
 func TestClashWithEveryLaterTable(t *testing.T) {
 	onOlderStores(t, func(b *testBundle) {
 		b.load(2)
