@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-const lastRelease = "79014ad7" // 0.11.0
+const lastRelease = "96a121b1" // 0.12.0
 
 const millionSQL = `
 WITH events AS (
@@ -26,8 +26,8 @@ INSERT INTO new.delivery (event_id, receiver, target_digest, max_attempts, avail
 SELECT id, 'backlog', '', 1, now(), now() FROM events`
 
 const ordersSQL = `
-CREATE TABLE orders (id bigserial PRIMARY KEY, reserved int DEFAULT 0, mailed int DEFAULT 0);
-CREATE TABLE open AS SELECT true`
+CREATE TABLE public.orders (id bigserial PRIMARY KEY, reserved int DEFAULT 0, mailed int DEFAULT 0);
+CREATE TABLE public.open AS SELECT true`
 
 // Programs of commit 95ea729 and of today fire and deliver, before, during and after the migration.
 func TestRollingUpgrade(t *testing.T) {
@@ -62,19 +62,40 @@ func TestRollingUpgrade(t *testing.T) {
 	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
 }
 
-// Programs of the last release are replaced one by one, with a rollback in between. They don't need a migration.
+// Programs of the last release are replaced one by one, with a migration under load and a rollback in between.
 func TestRollingUpgradeOnEachQueue(t *testing.T) {
-	upgradeOnQueues(t, lastRelease, "9", false, "asynq", "river", "local", "rabbitmq")
+	upgradeOnQueues(t, lastRelease, "9", "asynq", "river", "local", "rabbitmq")
 }
 
-// Older tables are migrated under load, and the rollback follows that.
 func TestRollingUpgradeThatSkipsARelease(t *testing.T) {
-	t.Run("0.10.0", func(t *testing.T) { upgradeOnQueues(t, "74301cee", "9", false, "asynq") })
-	t.Run("0.9.0", func(t *testing.T) { upgradeOnQueues(t, "8b2c6d6c", "8", true, "asynq") })
-	t.Run("0.8.0", func(t *testing.T) { upgradeOnQueues(t, "432d472f", release080, true, "asynq") })
+	t.Run("0.11.0", func(t *testing.T) { upgradeOnQueues(t, "79014ad7", "9", "asynq") })
+	t.Run("0.10.0", func(t *testing.T) { upgradeOnQueues(t, "74301cee", "9", "asynq") })
+	t.Run("0.9.0", func(t *testing.T) { upgradeOnQueues(t, "8b2c6d6c", "8", "asynq") })
+	t.Run("0.8.0", func(t *testing.T) { upgradeOnQueues(t, "432d472f", release080, "asynq") })
 }
 
-func upgradeOnQueues(t *testing.T, commit, recorded string, migrates bool, queues ...string) {
+// The programs' role gets no grant after the migration, and the last release ends up running alone again.
+func TestRollingUpgradeWithTheGrantsFromBefore(t *testing.T) {
+	b := setup(t, "postgres").load(9)
+	released, current := b.buildBoth("shop", lastRelease)
+	role, url := b.userOfFormat9()
+	b.source = url
+	start := b.shops("asynq")
+	b.exec("GRANT ALL ON orders, orders_id_seq, open TO " + role)
+	older, newer := start(released), start(released)
+	b.equal("the migration has changed the tables", b.migrate(), true)
+	b.awaitOrders(300)
+	for _, program := range []string{current, current, released, released} {
+		b.stop(older)
+		older, newer = newer, start(program)
+	}
+	b.closeShop()
+	b.stop(older)
+	b.stop(newer)
+	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
+}
+
+func upgradeOnQueues(t *testing.T, commit, recorded string, queues ...string) {
 	released, current := setup(t, "postgres").buildBoth("shop", commit)
 	for _, queue := range queues {
 		t.Run(queue, func(t *testing.T) {
@@ -88,7 +109,7 @@ func upgradeOnQueues(t *testing.T, commit, recorded string, migrates bool, queue
 			older, newer := start(released), start(released)
 			for i, program := range []string{current, released, current, current} {
 				if i == 1 {
-					b.equal("the migration has changed the tables", b.migrate(), migrates)
+					b.equal("the migration has changed the tables", b.migrate(), true)
 				}
 				b.stop(older)
 				older, newer = newer, start(program)
@@ -109,7 +130,12 @@ func (b *testBundle) shops(backend string) (start func(program string) *process.
 	return func(program string) *process.Process {
 		p, err := process.Start(exec.Command(program, b.source, redis.URL, "shop", backend))
 		b.must(err)
-		b.Cleanup(p.Kill)
+		b.Cleanup(func() {
+			p.Kill()
+			if b.Failed() {
+				b.Logf("the log of a shop: %s", p.Log())
+			}
+		})
 		b.awaitOrders(300)
 		return p
 	}

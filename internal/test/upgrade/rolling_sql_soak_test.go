@@ -19,10 +19,10 @@ CREATE TABLE open (id int PRIMARY KEY);
 INSERT INTO open VALUES (1)`
 
 // Released programs are replaced one by one, with a rollback in between. They share their lane with an ordered
-// receiver and a subscriber, which only today's programs declare.
+// receiver and a subscriber, which only today's programs declare. The first of those migrates under load.
 func TestRollingUpgradeOfMySQLAndSQLite(t *testing.T) {
 	t.Run("last release", func(t *testing.T) { upgradeMySQLAndSQLite(t, lastRelease) })
-	t.Run("0.9.0, with a migration", func(t *testing.T) { upgradeMySQLAndSQLite(t, "8b2c6d6c") })
+	t.Run("0.9.0", func(t *testing.T) { upgradeMySQLAndSQLite(t, "8b2c6d6c") })
 }
 
 func upgradeMySQLAndSQLite(t *testing.T, commit string) {
