@@ -13,7 +13,7 @@ import (
 // ScheduleKeys describes the keys of a schedule from waybill.EveryKey. Each count stops at 10,000.
 type ScheduleKeys struct {
 	Count   int `json:"count"`
-	Overdue int `json:"overdue"` // that no relay has tried, 30 seconds after their time
+	Overdue int `json:"overdue"` // that have no error, and haven't been tried 30 seconds after their time
 	Failing int `json:"failing"` // that have an error
 
 	// FailingKey has been due for longest among those, and Error is its error.

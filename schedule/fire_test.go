@@ -18,10 +18,11 @@ import (
 
 func TestOnlyTheLatestTimeFiresAfterAnOutage(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
-		b.set(atSix, "acme")
+		b.set(atSix, "acme", "edited")
 		b.at("01-04 08:00:00")
+		b.set(atNine, "edited")
 		b.start()
-		b.after(3*time.Second, "acme 04T06:00")
+		b.after(3*time.Second, "acme 04T06:00", "edited 04T06:00")
 		events, err := b.app.Events(b.Context(), store.EventFilter{Name: "report.due"})
 		b.must(err)
 		b.contains(events[0].OccurredAt.UTC(), "2060-01-04 06:00:00")
@@ -129,6 +130,57 @@ func TestASlowFunctionIsCalledOnceAndDelaysNobody(t *testing.T) {
 	})
 }
 
+func TestASlowFunctionGetsThroughABacklog(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		var calls, running, most atomic.Int64
+		b.event = func(customer string, at time.Time) (any, error) {
+			calls.Add(1)
+			most.Store(max(most.Load(), running.Add(1)))
+			defer running.Add(-1)
+			time.Sleep(4 * time.Second)
+			return report(customer, at)
+		}
+		keys := numbered(260)
+		b.at("01-01 05:59:59")
+		b.set(atSix, keys...)
+		b.start()
+		b.after(17*time.Second, reportsAt("01T06:00", keys)...)
+		if calls.Load() != 260 || most.Load() > 110 {
+			b.Errorf("%d calls, and %d at a time", calls.Load(), most.Load())
+		}
+	})
+}
+
+func TestKeysThatFailSlowlyHardlyDelayTheOthers(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.event = func(customer string, at time.Time) (any, error) {
+			if customer == "healthy" {
+				return report(customer, at)
+			}
+			time.Sleep(5 * time.Second)
+			return nil, errors.New("timeout")
+		}
+		b.at("01-01 05:59:59")
+		b.set(atSix, append(numbered(40), "healthy")...)
+		stop := b.start()
+		b.after(3*time.Second, "healthy 01T06:00")
+		b.after(5 * time.Second)
+		stop()
+		b.at("01-01 06:05:00") // as between two runs of a relay with --once
+		b.contains(b.problems(), "hasn't fired for 40 keys", ": timeout")
+	})
+}
+
+func TestAnEventWithoutAReceiverIsReported(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.event = func(string, time.Time) (any, error) { return waybill.Event{Name: "reprot", Payload: []byte("{}")}, nil }
+		b.set(atSix, "acme")
+		b.start()
+		b.after(25 * time.Second)
+		b.contains(b.problems(), "the schedule report has no effect", "no receiver is declared for its event reprot")
+	})
+}
+
 func TestATargetsFunctionThatHangsFailsOnlyItsKey(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		reg := b.registry()
@@ -158,6 +210,7 @@ func TestAUsedDedupeKeySkipsThatTime(t *testing.T) {
 		for _, key := range []string{"acme/ann", "acme/bob"} {
 			b.contains(b.get(key), "Next:2060-01-02", "Error:}")
 		}
+		b.log.Want(b.T, 1, "keys of a schedule fired nothing")
 	})
 }
 

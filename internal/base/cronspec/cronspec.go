@@ -87,9 +87,12 @@ func loadZone(name string) (*time.Location, error) {
 		return nil, errors.New("name the time zone, as in CRON_TZ=Europe/Berlin, because machines can have different ones")
 	}
 	zone, err := time.LoadLocation(name)
-	if err != nil {
-		return nil, fmt.Errorf(`time zone %.60q is unknown: use a name such as Europe/Berlin; `+
-			`on a machine without zone files, install tzdata or import _ "time/tzdata"`, name)
+	if err == nil {
+		return zone, nil
 	}
-	return zone, nil
+	remedy := "use a name such as Europe/Berlin" // the name can come from a customer
+	if _, err := time.LoadLocation("Europe/Berlin"); err != nil {
+		remedy = `this machine has no zone files, so install tzdata or import _ "time/tzdata"`
+	}
+	return nil, fmt.Errorf("time zone %.60q is unknown: %s", name, remedy)
 }

@@ -145,7 +145,7 @@ func TestMistakes(t *testing.T) {
 		"TZ=UTC @every 1h":          "an interval has no time zone",
 		"CRON_TZ=Local @daily":      "name the time zone",
 		"CRON_TZ= @daily":           "name the time zone",
-		"CRON_TZ=Mars/Base @daily":  `import _ "time/tzdata"`,
+		"CRON_TZ=Mars/Base @daily":  "is unknown: use a name such as Europe/Berlin",
 		strings.Repeat("1,", 1_000): "the limit is 1000",
 	} {
 		if _, err := cronspec.Parse(text); !strings.Contains(fmt.Sprint(err), want) {

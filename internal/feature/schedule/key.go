@@ -90,6 +90,8 @@ func SetKey(ctx context.Context, st store.Store, tx waybill.Tx, change KeyChange
 		}
 		if isDue := !row.Next.IsZero() && !row.Next.After(now); !isDue {
 			row.Next = spec.Next(clock.Latest(now, row.FiredFor))
+		} else if previous, err := cronspec.Parse(row.Spec); err == nil { // several of its times can be due after an outage
+			row.Next = row.dueTime(previous, now)
 		}
 		return tx.Write(ctx, sqldb.Exec(t.sql().change, args, named.Args{"changed_at": now, "next_at": row.Next}))
 	})

@@ -20,14 +20,15 @@ import (
 )
 
 const (
-	// stepTime is how long a page keeps starting calls of the function, how long it waits for one, and how long it keeps
-	// searching for refused events. It leaves the rest to the next page, because edits are waiting for its locks.
+	// stepTime is how long a page keeps starting calls of the function, and how long it keeps searching for refused
+	// events. It leaves the rest to the next page, because edits are waiting for its locks.
 	stepTime = 250 * time.Millisecond
 	// fireTimeout limits the firing of a page, which calls the key and targets functions of receivers.
 	fireTimeout = 4 * time.Second
 
 	retryAfterError = time.Minute
-	retrySoon       = time.Second
+	retryAfterLock  = time.Second
+	retryAfterCall  = timeout + 5*time.Second // in case the process ends before it has collected the call
 )
 
 // keyPage is one transaction. It locks due rows, fires their events and advances the rows.
@@ -35,9 +36,10 @@ type keyPage struct {
 	*keyFirer
 	now time.Time // by the store's clock
 
-	locked int // rows
-	steps  []*keyStep
-	broke  error // why the firing has made the transaction unusable
+	locked     int // rows
+	steps      []*keyStep
+	duplicates []string // the keys whose times are skipped, because a dedupe key or a unique key is in use
+	broke      error    // why the firing has made the transaction unusable
 }
 
 // keyStep is what becomes of one row.
@@ -70,21 +72,23 @@ func (s *keyStep) fail(now time.Time, err error) {
 }
 
 func (p *keyPage) run(ctx context.Context, limit int) error {
-	defer p.calls.forget()
+	_, ended := p.calls.open()
+	defer p.calls.endPage(ended)
 	if p.callFirst > 0 { // the transaction then finds the results waiting
-		rows, pause, err := KeysOf(p.store).lockDue(ctx, p.name, p.now, limit)
+		rows, pause, err := KeysOf(p.store).lockDue(ctx, p.name, p.now, ended, limit)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
-		limit = len(p.plan(ctx, rows, pause, p.callFirst))
+		limit = min(limit, len(p.plan(ctx, rows, pause, p.callFirst)))
 	}
 	return port.Of(p.store).RelayTransaction(ctx, func(ctx context.Context, _ any, in store.Store) error {
 		table := KeysOf(in)
-		rows, pause, err := table.lockDue(ctx, p.name, p.now, limit)
+		rows, pause, err := table.lockDue(ctx, p.name, p.now, ended, limit)
 		if p.locked = len(rows); err != nil || p.locked == 0 {
 			return err
 		}
-		p.steps = p.plan(ctx, rows, pause, stepTime)
+		p.steps = p.plan(ctx, rows, pause, headStart)
+		p.addEvents()
 		// A program can hold an ordered key while it waits for one of these rows, so the relay must not wait for that key.
 		if err := table.db.LimitLockWaits(ctx, sqldb.NoWait); err != nil {
 			return err
@@ -96,17 +100,21 @@ func (p *keyPage) run(ctx context.Context, limit int) error {
 	})
 }
 
-// plan returns a step for the first row, and for as many more as it has time for. Each has either an event or a move.
+// plan returns a step for the first row, and for as many more as it has time for. Each has either a move or a call.
 func (p *keyPage) plan(ctx context.Context, rows []KeyRow, pause Command, wait time.Duration) (steps []*keyStep) {
 	began := time.Now()
 	specs := map[string]*cronspec.Spec{} // Parse reads the file of a time zone
 	for _, row := range rows {
 		s := &keyStep{row: row}
-		switch err := p.planKey(ctx, s, specs, pause, wait); {
-		case errors.Is(err, errStillRuns):
-			s.retry(p.now.Add(retrySoon), row.Error)
+		switch err := s.findTimes(specs, p.now); {
 		case err != nil:
 			s.fail(p.now, err)
+		case !s.at.After(pausedUntil(pause, p.now)):
+			s.skip()
+		case row.Key == p.breaker.key:
+			s.fail(p.now, p.breaker.err)
+		default:
+			p.calls.start(ctx, row.Key, s.at, wait)
 		}
 		if steps = append(steps, s); time.Since(began) >= stepTime || ctx.Err() != nil {
 			break
@@ -115,33 +123,41 @@ func (p *keyPage) plan(ctx context.Context, rows []KeyRow, pause Command, wait t
 	return steps
 }
 
-func (p *keyPage) planKey(ctx context.Context, s *keyStep, specs map[string]*cronspec.Spec, pause Command, wait time.Duration) (err error) {
-	row := s.row
-	if specs[row.Spec] == nil {
-		if specs[row.Spec], err = cronspec.Parse(row.Spec); err != nil {
-			return fmt.Errorf("cron expression %.80q: %w", row.Spec, err)
+func (s *keyStep) findTimes(specs map[string]*cronspec.Spec, now time.Time) (err error) {
+	text := s.row.Spec
+	if specs[text] == nil {
+		if specs[text], err = cronspec.Parse(text); err != nil {
+			return fmt.Errorf("cron expression %.80q: %w", text, err)
 		}
 	}
-	spec := specs[row.Spec]
-	s.at = cmp.Or(spec.Latest(clock.Latest(row.Next, row.ChangedAt), p.now), row.Next).UTC()
-	s.next = spec.Next(clock.Latest(p.now, row.ChangedAt))
-	if !s.at.After(pausedUntil(pause, p.now)) {
-		s.skip()
-		return nil
-	}
-	if row.Key == p.breaker.key {
-		return p.breaker.err
-	}
-	event, err := p.calls.event(ctx, row.Key, s.at, wait)
-	if err != nil {
-		return err
-	}
-	envelope := occurred(event, s.at)
-	if !p.inTest { // a jump of a test's clock is not an outage
-		envelope.WaitingSince = cmp.Or(envelope.WaitingSince, s.at)
-	}
-	s.event = envelope
+	s.at, s.next = s.row.dueTime(specs[text], now), specs[text].Next(clock.Latest(now, s.row.ChangedAt))
 	return nil
+}
+
+// dueTime returns the latest time of a row that is due.
+func (r KeyRow) dueTime(spec *cronspec.Spec, now time.Time) time.Time {
+	return cmp.Or(spec.Latest(clock.Latest(r.Next, r.ChangedAt), now), r.Next).UTC()
+}
+
+// addEvents gives each step that has a call either an event or a move.
+func (p *keyPage) addEvents() {
+	for _, s := range p.steps {
+		if s.move != (keyMove{}) {
+			continue
+		}
+		switch event, err := p.calls.result(s.row.Key, s.at); {
+		case errors.Is(err, errStillRuns):
+			s.retry(p.now.Add(retryAfterCall), s.row.Error)
+		case err != nil:
+			s.fail(p.now, err)
+		default:
+			envelope := occurred(event, s.at)
+			if !p.inTest { // a jump of a test's clock is not an outage
+				envelope.WaitingSince = cmp.Or(envelope.WaitingSince, s.at)
+			}
+			s.event = envelope
+		}
+	}
 }
 
 // fire returns an error if the transaction has to end.
@@ -180,8 +196,9 @@ func (p *keyPage) fireOrHalve(ctx context.Context, in store.Store, steps []*keyS
 		}
 	case errors.Is(err, waybill.ErrDuplicate): // another try would not help
 		first.skip()
+		p.duplicates = append(p.duplicates, first.row.Key)
 	case sqldb.IsLocked(port.Of(in).Tables(), err):
-		first.retry(p.now.Add(retrySoon), "an open transaction holds an ordered key or the dedupe key of its event")
+		first.retry(p.now.Add(retryAfterLock), "an open transaction holds an ordered key or the dedupe key of its event")
 	default:
 		first.fail(p.now, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/keyed"
 	"github.com/waybill-go/waybill/internal/base/relayed"
@@ -19,6 +20,8 @@ const (
 	// lookEvery is how soon a relay notices a key that another process has set. The look isn't part of the relay's poll,
 	// because an error there, such as a missing grant, would stop all deliveries.
 	lookEvery = time.Second
+	// collectEvery is how soon it notices the end of a call that has outlasted its page.
+	collectEvery = 100 * time.Millisecond
 
 	// A page grows while it is quick, and shrinks when it is slow.
 	firstPage = 16
@@ -59,13 +62,20 @@ func (r *keyRunner) run(ctx context.Context) {
 
 // report only logs the first of several failures in a row.
 func (r *keyRunner) report(f *keyFirer, err error) {
-	if err == nil {
-		if _, failed := r.errors.LoadAndDelete(f.name); failed {
-			f.log.Info("schedule works again")
-		}
-	} else if _, failed := r.errors.Swap(f.name, store.CleanText(err.Error())); !failed {
-		f.log.Error("schedule failed", "error", err)
+	switch {
+	case err != nil:
+		r.errors.Store(f.name, store.CleanText(err.Error()))
+	case f.receivers.ignored != "":
+		r.errors.Store(f.name, NoReceiver+" "+f.receivers.ignored)
+	default:
+		r.errors.Delete(f.name)
 	}
+	if err != nil && !f.failing {
+		f.log.Error("schedule failed", "error", err)
+	} else if err == nil && f.failing {
+		f.log.Info("schedule works again")
+	}
+	f.failing = err != nil
 }
 
 func (r *keyRunner) describe(state *store.QueueState) {
@@ -121,8 +131,10 @@ type keyFirer struct {
 	// Otherwise the calls follow the locks, so that the relays of a fleet don't all build the same events.
 	callFirst time.Duration
 	inTest    bool
+	receivers *entry // only checks that the events have some
 
 	lookAt      time.Time
+	failing     bool       // as a whole
 	size        int        // of the next page
 	breaker     keyFailure // has broken its own transaction, so the next one has to record that
 	lastFailure keyFailure
@@ -136,27 +148,39 @@ type keyFailure struct {
 func newKeyFirer(st store.Store, log *slog.Logger, declared keyed.Schedule) *keyFirer {
 	f := &keyFirer{
 		name: declared.Name, store: st, log: log.With("schedule", declared.Name), size: firstPage,
-		calls: keyCalls{function: declared.Event, byKey: map[string]*keyCall{}},
+		calls:     keyCalls{function: declared.Event, byKey: map[string]*keyCall{}},
+		receivers: newEntry(st, log, waybill.Schedule{Name: declared.Name}),
 	}
 	if port.Of(st).HasOneWriter() { // the function may need the connection, and must not block all writers
-		f.callFirst = stepTime
+		f.callFirst = headStart
 	}
 	return f
 }
 
-// look fires a page if a key is due, and returns how long to wait for the next look.
+// look fires a page if there is work for one, and returns how long to wait for the next look.
 func (f *keyFirer) look(ctx context.Context) (wait time.Duration, err error) {
+	running, ended := f.calls.open()
+	if running >= maxRunning {
+		return collectEvery, nil
+	}
 	now, first, err := KeysOf(f.store).earliest(ctx, f.name)
-	switch {
-	case err != nil || first.IsZero():
-		return lookEvery, err
-	case first.After(now):
-		return min(first.Sub(now), lookEvery), nil
-	}
-	if more, err := f.firePage(ctx, now); err != nil || !more {
+	if err != nil {
 		return lookEvery, err
 	}
-	return 0, nil
+	if isDue := !first.IsZero() && !first.After(now); isDue || len(ended) > 0 {
+		if found, err := f.firePage(ctx, now); err != nil {
+			return lookEvery, err
+		} else if found {
+			return 0, nil
+		}
+	}
+	if wait = lookEvery; running > 0 {
+		wait = collectEvery
+	}
+	if first.After(now) {
+		wait = min(wait, first.Sub(now))
+	}
+	return wait, nil
 }
 
 // fireUntil tries each key that is due at a time. It waits for slow calls, because nobody would collect them later.
@@ -192,6 +216,13 @@ func (f *keyFirer) firePage(ctx context.Context, now time.Time) (found bool, err
 		f.size = min(max(f.size, 2*p.locked), maxPage)
 	}
 	f.logFailures(p.steps)
+	if len(p.duplicates) > 0 {
+		f.log.Warn("keys of a schedule fired nothing, because a key of their event is in use: a dedupe key should include the time",
+			"keys", len(p.duplicates), "key", p.duplicates[0])
+	}
+	if i := slices.IndexFunc(p.steps, func(s *keyStep) bool { return !s.move.firedFor.IsZero() }); i >= 0 {
+		f.receivers.checkReceivers(ctx, p.steps[i].event)
+	}
 	return p.locked > 0, nil
 }
 

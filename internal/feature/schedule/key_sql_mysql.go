@@ -33,6 +33,8 @@ UPDATE` + mysqlKeyTable + `
 	earliest: `SELECT @now, (SELECT try_at` + mysqlByTry + ` ORDER BY try_at LIMIT 1)`,
 	lockDue: `
 SELECT ` + mysqlKey + keyColumns + mysqlByTry + ` AND try_at <= @until ORDER BY try_at LIMIT @limit FOR UPDATE SKIP LOCKED`,
+	lockKeys: `
+SELECT ` + mysqlKey + keyColumns + ` FROM` + mysqlKeyTable + mysqlByKeys + ` AND next_at <= @until FOR UPDATE SKIP LOCKED`,
 	advance: `
 UPDATE` + mysqlKeyTable + `
    SET next_at = @next_at, try_at = @try_at, fired_for = COALESCE(@fired_for, fired_for), error = @error` + mysqlByKeys,
@@ -40,7 +42,7 @@ UPDATE` + mysqlKeyTable + `
 	nameAfter: `SELECT schedule FROM` + mysqlKeyTable + ` WHERE schedule > @after ORDER BY schedule LIMIT 1`,
 	counts: `
 SELECT (SELECT count(*) FROM (SELECT 1` + mysqlKeys + ` LIMIT @limit) AS all_keys),
-       (SELECT count(*) FROM (SELECT 1` + mysqlByTry + ` AND try_at <= @until LIMIT @limit) AS overdue),
+       (SELECT count(*) - count(error) FROM (SELECT error` + mysqlByTry + ` AND try_at <= @until LIMIT @limit) AS overdue),
        (SELECT count(*) FROM (SELECT 1` + mysqlFailing + ` LIMIT @limit) AS failing)`,
 	one:   `SELECT ` + mysqlKey + keyColumns + ` FROM` + mysqlKeyTable + mysqlOneKey,
 	first: `SELECT ` + mysqlKey + keyColumns + mysqlByTry + ` ORDER BY try_at LIMIT 1`,

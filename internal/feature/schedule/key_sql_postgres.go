@@ -30,6 +30,9 @@ INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, 
 	lockDue: `
 SELECT key` + keyColumns + postgresKeys + ` AND try_at <= @until::timestamptz
  ORDER BY try_at LIMIT @limit::integer FOR UPDATE SKIP LOCKED`,
+	lockKeys: `
+SELECT key` + keyColumns + ` FROM waybill.schedule_key` + postgresByKeys + `
+   AND next_at <= @until::timestamptz FOR UPDATE SKIP LOCKED`,
 	advance: `
 UPDATE waybill.schedule_key
    SET next_at = @next_at::timestamptz, try_at = @try_at::timestamptz,
@@ -38,7 +41,7 @@ UPDATE waybill.schedule_key
 	nameAfter: `SELECT schedule FROM waybill.schedule_key WHERE schedule > @after::text ORDER BY schedule LIMIT 1`,
 	counts: `
 SELECT (SELECT count(*) FROM (SELECT` + postgresKeys + ` LIMIT @limit::integer) AS keys),
-       (SELECT count(*) FROM (SELECT` + postgresKeys + ` AND try_at <= @until::timestamptz
+       (SELECT count(*) - count(error) FROM (SELECT error` + postgresKeys + ` AND try_at <= @until::timestamptz
                                ORDER BY try_at LIMIT @limit::integer) AS overdue),
        (SELECT count(*) FROM (SELECT` + postgresKeys + ` AND error IS NOT NULL
                                ORDER BY next_at LIMIT @limit::integer) AS failing)`,

@@ -23,6 +23,7 @@ UPDATE waybill_schedule_key SET spec = @spec, changed_at = @changed_at, next_at 
 
 	earliest: `SELECT @now, (SELECT try_at` + sqliteByTry + ` ORDER BY try_at LIMIT 1)`,
 	lockDue:  `SELECT key` + keyColumns + sqliteByTry + ` AND try_at <= @until ORDER BY try_at LIMIT @limit`,
+	lockKeys: `SELECT key` + keyColumns + ` FROM waybill_schedule_key` + sqliteByKeys + ` AND next_at <= @until`,
 	advance: `
 UPDATE waybill_schedule_key
    SET next_at = @next_at, try_at = @try_at, fired_for = COALESCE(@fired_for, fired_for), error = @error` + sqliteByKeys,
@@ -30,7 +31,7 @@ UPDATE waybill_schedule_key
 	nameAfter: `SELECT schedule FROM waybill_schedule_key WHERE schedule > @after ORDER BY schedule LIMIT 1`,
 	counts: `
 SELECT (SELECT count(*) FROM (SELECT 1` + sqliteKeys + ` LIMIT @limit)),
-       (SELECT count(*) FROM (SELECT 1` + sqliteByTry + ` AND try_at <= @until LIMIT @limit)),
+       (SELECT count(*) - count(error) FROM (SELECT error` + sqliteByTry + ` AND try_at <= @until LIMIT @limit)),
        (SELECT count(*) FROM (SELECT 1` + sqliteFailing + ` LIMIT @limit))`,
 	one:          `SELECT key` + keyColumns + sqliteKeys + ` AND key = @key`,
 	first:        `SELECT key` + keyColumns + sqliteByTry + ` ORDER BY try_at LIMIT 1`,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -50,9 +51,9 @@ type keyStatements struct {
 	lockChanged    string
 	change, delete string
 
-	earliest string // returns the store's clock and the first try_at
-	lockDue  string
-	advance  string
+	earliest          string // returns the store's clock and the first try_at
+	lockDue, lockKeys string
+	advance           string
 
 	nameAfter                string
 	counts                   string // of all keys, the overdue ones and the failing ones
@@ -107,20 +108,32 @@ func (t KeyTable) earliest(ctx context.Context, name string) (now, first time.Ti
 	return now, first, err
 }
 
-// lockDue returns the first due rows that nobody else has locked, and the last pause of their schedule.
-func (t KeyTable) lockDue(ctx context.Context, name string, now time.Time, limit int) (rows []KeyRow, pause Command, err error) {
-	var pauses []store.Pause
-	err = t.db.WriteAndLock(ctx,
-		sqldb.Query(&rows, scanKeyRow, t.sql().lockDue, named.Args{"schedule": name, "until": now, "limit": limit}),
+// lockDue returns the last pause of a schedule, and due rows that nobody else has locked: those of some keys, even if
+// they are put off, and then the first others.
+func (t KeyTable) lockDue(
+	ctx context.Context, name string, now time.Time, keys []string, limit int,
+) (rows []KeyRow, pause Command, err error) {
+	var (
+		others []KeyRow
+		pauses []store.Pause
+	)
+	args := named.Args{"schedule": name, "until": now}
+	statements := []sqldb.Statement{
+		sqldb.Query(&others, scanKeyRow, t.sql().lockDue, args, named.Args{"limit": limit}),
 		sqldb.Query(&pauses, scan.Pause, feature.SQL(t.db).commands,
-			named.Args{"lanes": []string{string(stored.SchedulePause)}}, commandReceivers(name)))
+			named.Args{"lanes": []string{string(stored.SchedulePause)}}, commandReceivers(name)),
+	}
+	if len(keys) > 0 {
+		statements = append(statements, sqldb.Query(&rows, scanKeyRow, t.sql().lockKeys, args, named.Args{"keys": keys}))
+	}
+	err = t.db.WriteAndLock(ctx, statements...)
 	if err != nil {
 		return nil, pause, fmt.Errorf("lock the due keys: %w", err)
 	}
 	if len(pauses) > 0 {
 		pause = Command{Since: pauses[0].Since, Until: pauses[0].Until}
 	}
-	return rows, pause, nil
+	return append(rows, slices.DeleteFunc(others, func(r KeyRow) bool { return slices.Contains(keys, r.Key) })...), pause, nil
 }
 
 // advance writes the steps that have a move. Keys that are due together mostly move alike, so they share a statement.
@@ -168,7 +181,7 @@ type KeySummary struct {
 	FirstFailing           KeyRow // that has been due for longest, among those with an error
 }
 
-// Summary is for a schedule from Names. A key is overdue if relays should have tried it by that time.
+// Summary is for a schedule from Names. A key is overdue if it has no error, and should have been tried by that time.
 func (t KeyTable) Summary(ctx context.Context, name string, overdue time.Time) (KeySummary, error) {
 	var (
 		counts         []KeySummary

@@ -14,8 +14,8 @@ const ScheduleFailing Kind = "schedule_failing"
 var scheduleFailingKind = definition{
 	Kind: ScheduleFailing,
 	Meaning: "A schedule isn't working. Relays can't start it, they have been failing to fire it for 30 seconds, or it" +
-		" is 2 minutes overdue and you haven't removed it. This is also reported if its event has no receiver, or" +
-		" always has the same dedupe key. In a schedule with keys, one such key is enough.",
+		" is 2 minutes overdue and you haven't removed it. In a schedule with keys, one such key is enough. This is also" +
+		" reported if its event has no receiver, or if a schedule without keys always uses the same dedupe key.",
 	Reporters: []reporter{stoppedSchedules},
 	Unless:    allWritesRefused,
 	Remedy: always("Once you fix the cause, the schedule will fire for its latest missed time within about a minute. "+
@@ -57,10 +57,12 @@ func failingSchedules(s *read.State, failing []read.Schedule) Finding {
 	}
 	if !first.Declared {
 		found.Otherwise = "If you no longer need it, run `" + removeSchedule(first.Name) + "`"
+		found.Remedy = Remedy{Advice: "Start the program that declares it. To see what is running:", Command: command.Processes}
 		if first.HasKeys() {
 			found.Otherwise += ", which deletes the times of all its keys"
+			found.Remedy.Advice = "Start the program that declares it, and check that its current release calls EveryKey. " +
+				"To see what is running:"
 		}
-		found.Remedy = Remedy{Advice: "Start the program that declares it. To see what is running:", Command: command.Processes}
 	}
 	return found
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/keyed"
@@ -68,14 +69,15 @@ func (o *Overview) keyedSchedule(row schedule.Row, keys schedule.KeySummary) Sch
 	if o.IsOlder(s.Next, RestartTime) {
 		s.Overdue = o.Age(s.Next)
 	}
+	s.NoEffect = strings.HasPrefix(s.Error, schedule.NoReceiver)
 	switch overdue := s.Overdue >= GraceTime; {
-	case s.Error != "" && (s.Overdue > 0 || s.Next.IsZero()):
+	case s.Error != "" && !s.NoEffect && (s.Overdue > 0 || s.Next.IsZero()):
 		s.Failure = phrase.Brief(s.Error)
-	case overdue && s.Relays == 0:
-		s.Failure = NoRelayDeclares
 	case o.IsOlder(keys.FirstFailing.Next, RestartTime):
 		s.FailingKey = keys.FirstFailing.Key
 		s.Failure = phrase.Key(s.FailingKey) + ": " + phrase.Brief(keys.FirstFailing.Error)
+	case overdue && s.Relays == 0:
+		s.Failure = NoRelayDeclares
 	case overdue:
 		s.FailingKey = keys.First.Key
 		s.Failure = phrase.Key(s.FailingKey) + " is still waiting, either behind other keys or for a transaction that has changed it"

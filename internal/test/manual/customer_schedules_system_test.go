@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,7 +18,6 @@ import (
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/schedule"
-	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/waybilltest/asynqtest"
@@ -40,10 +39,13 @@ func saveSettings(ctx context.Context, st *postgres.Store, tx pgx.Tx, customer, 
 	if cron == "" {
 		return schedule.Delete(ctx, st, tx, "report", customer)
 	}
-	return schedule.Set(ctx, st, tx, "report", customer, "CRON_TZ="+zone+" "+cron)
+	if !strings.HasPrefix(cron, "@every") { // an interval can't have a zone
+		cron = "CRON_TZ=" + zone + " " + cron
+	}
+	return schedule.Set(ctx, st, tx, "report", customer, cron)
 }
 
-func moveSchedules(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, customers []string) error {
+func moveSchedules(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, customers []string) (failed error) {
 	for _, customer := range customers {
 		err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
 			var cron, zone string // the lock keeps this from overwriting a newer edit
@@ -53,19 +55,17 @@ func moveSchedules(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, 
 			}
 			return saveSettings(ctx, st, tx, customer, cron, zone)
 		})
-		if errors.Is(err, schedule.ErrInvalid) || errors.Is(err, pgx.ErrNoRows) {
-			slog.Warn("schedule not moved", "customer", customer, "error", err)
-		} else if err != nil {
-			return err
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("customer %s: %w", customer, err))
 		}
 	}
-	return nil
+	return failed
 }
 
-func mailReport(ctx context.Context, tx pgx.Tx, due ReportDue) error { // declared with waybill.OnTx
-	err := tx.QueryRow(ctx, `SELECT FROM settings WHERE customer = $1`, due.Customer).Scan()
+func mailReport(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, due ReportDue) error {
+	err := pool.QueryRow(ctx, `SELECT FROM settings WHERE customer = $1`, due.Customer).Scan()
 	if errors.Is(err, pgx.ErrNoRows) {
-		return schedule.Delete(ctx, store.From(ctx), tx, "report", due.Customer)
+		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return schedule.Delete(ctx, st, tx, "report", due.Customer) })
 	} else if err != nil {
 		return err
 	}
@@ -102,17 +102,21 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 	}
 	ctx, pool, reg := t.Context(), services.Pool(t, services.Postgres(t)), waybill.NewRegistry()
 	declareReports(reg)
-	waybill.OnTx(reg, "report.mail", mailReport)
+	var st *postgres.Store
+	waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, st, pool, due) })
 	_, err := postgres.Migrate(ctx, pool)
 	must(err)
-	st, err := postgres.Open(ctx, pool, reg)
+	st, err = postgres.Open(ctx, pool, reg)
 	must(err)
 	waybilltest.Use(t, st)
 	_, err = pool.Exec(ctx, `CREATE TABLE settings (customer, cron, zone) AS VALUES ('acme', '0 6 * * *', 'Asia/Tokyo'),
-		('gone', '@daily', 'UTC'), ('off', '', 'UTC'), ('typo', '0 6 * * *', 'Asia/Tokio')`)
+		('gone', '@every 24h', 'UTC'), ('off', '', 'UTC'), ('typo', '0 6 * * *', 'Asia/Tokio')`)
 	must(err)
 	for range 2 {
-		must(moveSchedules(ctx, st, pool, []string{"typo", "missing", "acme", "gone", "off"}))
+		err := moveSchedules(ctx, st, pool, []string{"typo", "acme", "gone", "off"})
+		if !errors.Is(err, schedule.ErrInvalid) || strings.Count(err.Error(), "customer ") != 1 {
+			t.Errorf("the move returns %v, want only the typo", err)
+		}
 	}
 	_, err = pool.Exec(ctx, `DELETE FROM settings WHERE customer = 'gone'`)
 	must(err)
