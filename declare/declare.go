@@ -43,6 +43,7 @@
 //	      latest: false               # true: only the newest waiting event of a key runs
 //	      limit: {concurrency: 20, rate: 100/s}
 //	      per_key: {rate: 5/s, burst: 2}         # both have concurrency, rate and burst
+//	      shared_rate: ledger         # all receivers with this name share those rates
 //
 //	  - key: stock.export
 //	    event: stock.counted

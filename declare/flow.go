@@ -23,7 +23,7 @@ func (s *section) flow() *waybill.Flow {
 	by := inner.keyPath()
 	flow := &waybill.Flow{
 		Ordered: inner.boolean("ordered"), SkipFailed: inner.boolean("skip_failed"), Latest: inner.boolean("latest"),
-		Limit: inner.limit("limit"), PerKey: inner.limit("per_key"),
+		Limit: inner.limit("limit"), PerKey: inner.limit("per_key"), SharedRate: inner.text("shared_rate"),
 	}
 	inner.finish()
 	const needsKey = "this needs a key: add its path in the payload, as in by: customer.id"
@@ -34,6 +34,9 @@ func (s *section) flow() *waybill.Flow {
 		inner.fail("ordered", needsKey)
 	case inner.has("per_key"):
 		inner.fail("per_key", needsKey)
+	}
+	if inner.has("shared_rate") && flow.Limit.Rate == 0 && flow.PerKey.Rate == 0 {
+		inner.fail("shared_rate", "there is no rate to share: add one, as in limit: {rate: 100/s}")
 	}
 	if flow.SkipFailed && !flow.Ordered {
 		inner.fail("skip_failed",

@@ -176,7 +176,7 @@ var otherWords = []struct{ field, words, remedy string }{
 		"it only works inside http, as in http: {url: 'https://crm.example', method: PUT}"},
 	{"exec", "dir env defer_for permanent_exit",
 		"it only works inside exec, as in exec: {command: [upload], dir: /srv}"},
-	{"flow", "by ordered order latest skip_failed", "put it into flow, as in flow: {by: customer.id, ordered: true}"},
+	{"flow", "by ordered order latest skip_failed shared_rate", "put it into flow, as in flow: {by: customer.id, ordered: true}"},
 	{"flow", "rate burst concurrency limit per_key", limitRemedy},
 	{"per_key", "rate burst concurrency", limitRemedy},
 }

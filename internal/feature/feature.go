@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/feature/sample"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
+	"github.com/waybill-go/waybill/internal/feature/sharedrate"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/taskrows"
 )
@@ -29,6 +30,7 @@ var All = []plug.Feature{
 	prune.Plug,
 	missed.Plug,
 	killed.Plug,
+	sharedrate.Plug,
 	asynqTasks,
 }
 

@@ -210,6 +210,8 @@ func (b *binder) writeByKind(value reflect.Value) {
 	switch kind := value.Kind(); {
 	case value.CanInt():
 		b.writePlace(strconv.FormatInt(value.Int(), 10), value.Int())
+	case value.CanFloat():
+		b.text = strconv.AppendFloat(b.text, value.Float(), 'e', -1, 64)
 	case kind == reflect.Bool:
 		b.text = strconv.AppendBool(b.text, value.Bool())
 	case kind == reflect.String:

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/feature/sharedrate"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -82,7 +83,10 @@ func (d *database) Check(ctx context.Context) error {
 		if role != 0 {
 			s.warnOfReplica(found)
 		}
-		return s.checkGrants(role)
+		if err := s.checkGrants(role); err != nil || !role.Has(ready.Relay) {
+			return err
+		}
+		return sharedrate.Check(d, d.registry.Receivers(""))
 	})
 }
 

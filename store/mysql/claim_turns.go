@@ -19,7 +19,7 @@ import (
 )
 
 // A claim in turns is a transaction for one receiver. Package turns decides what it claims, and this file reads and
-// writes the rows. The lock of the receiver is a row of waybill_key.
+// writes the rows. The lock of the receiver is a row of waybill_key, and so is that of a shared rate.
 
 func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.Tables) error) error {
 	return c.step(c.ctx, func(s *step) error { return f(&turnTables{step: s, request: request, receiver: receiver}) })
@@ -80,7 +80,7 @@ var (
 )
 
 func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
-	if locked, err := t.lockReceiver(); !locked {
+	if locked, err := t.tryLock(store.Key{Place: turnsOfReceiver, Text: t.receiver}); !locked {
 		return nil, err
 	}
 	in := &turns.Inbox{}
@@ -100,26 +100,34 @@ func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	return in, nil
 }
 
-// lockReceiver reports whether no other claim has the lock. It remembers the id of the row until that is deleted.
-func (t *turnTables) lockReceiver() (bool, error) {
-	tryLock := func(id int64) (bool, error) { return t.lockAll([]int64{id}, skipLocked) }
-	known, isKnown := t.db.turnLocks.Load(t.receiver)
+func (t *turnTables) LockShared(name string, read sqldb.Statement) (bool, error) {
+	if locked, err := t.tryLock(store.Key{Place: sharedRate, Text: name}); !locked {
+		return false, err
+	}
+	return true, t.run(read)
+}
+
+// tryLock reports whether no other claim has the lock. It remembers the id of the row until that is deleted.
+func (t *turnTables) tryLock(key store.Key) (bool, error) {
+	lockRow := func(id int64) (bool, error) { return t.lockAll([]int64{id}, skipLocked) }
+	known, isKnown := t.db.turnLocks.Load(key)
 	if isKnown {
-		if locked, err := tryLock(known.(int64)); locked || err != nil {
+		if locked, err := lockRow(known.(int64)); locked || err != nil {
 			return locked, err
 		}
 	}
-	digest := digestOf(store.Key{Place: turnsOfReceiver, Text: t.receiver})
+	digest := digestOf(key)
 	found, _, err := t.db.createKeyRows(t.ctx, []name{digest})
 	if err != nil || known == found[digest].id {
 		return false, err
 	}
-	t.db.turnLocks.Store(t.receiver, found[digest].id)
-	return tryLock(found[digest].id)
+	t.db.turnLocks.Store(key, found[digest].id)
+	return lockRow(found[digest].id)
 }
 
 func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	now := named.Args{"now": t.now}
+	t.queue(q.Balances...)
 	if len(q.States) > 0 {
 		read(t, &found.States, flowrows.ScanState, statesOfKeysSQL, named.Args{"keys": q.States})
 	}
@@ -240,6 +248,7 @@ func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, 
 	t.changeStates(deleteStatesSQL, t.receiver, c.Forget)
 	t.writeStates(t.receiver, c.Insert)
 	t.writeStates(stored.NewestEventReceiver, c.NewestEvents)
+	t.queue(c.Balances...)
 	return claimed, held, t.wake(c.Wake)
 }
 

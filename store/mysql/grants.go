@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/feature"
 	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/feature/sharedrate"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -35,6 +36,7 @@ var (
 	// Relays need these in addition, if a receiver has that option. Before MySQL 8.0.22, FOR SHARE needs UPDATE.
 	subscribeGrants = grants{"subscription": "SELECT INSERT UPDATE", "delivery": "INSERT DELETE", "event": "UPDATE"}
 	latestGrants    = grants{"delivery": "DELETE", "history": "INSERT"}
+	sharedGrants    = grants{sharedrate.Table: "SELECT INSERT UPDATE DELETE"}
 )
 
 // neededGrants returns the sorted privileges of a role, by table.
@@ -57,6 +59,7 @@ func (d *database) neededGrants(role ready.Role) map[string][]string {
 	for _, receiver := range d.registry.Receivers("") {
 		addIf(role.Has(ready.Relay) && receiver.Subscribe, subscribeGrants)
 		addIf(role.Has(ready.Relay) && flow.Declared(receiver).Latest, latestGrants)
+		addIf(role.Has(ready.Relay) && sharedrate.IsMember(receiver) && d.Knows(sharedrate.Table), sharedGrants)
 	}
 	return needed
 }

@@ -21,6 +21,7 @@ import (
 
 // These are the values of store.Key.Place. They are part of a key's digest, so all releases must agree on them.
 const (
+	sharedRate      = -4
 	namedLock       = -3 // see sqldb.NamedLock
 	turnsOfReceiver = -2
 	orderedKey      = -1

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/feature/sharedrate"
 	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/schema"
@@ -56,7 +57,12 @@ func (o *operations) Check(ctx context.Context) error {
 		return fmt.Errorf("check schema %q: %w", o.namespace, flow.ErrOldTables)
 	}
 	if role := ready.RoleOf(ctx); role != 0 {
-		return o.checkRole(ctx, role)
+		if err := o.checkRole(ctx, role); err != nil {
+			return err
+		}
+	}
+	if ready.RoleOf(ctx).Has(ready.Relay) {
+		return sharedrate.Check(o, o.registry.Receivers(""))
 	}
 	return nil
 }
@@ -136,6 +142,9 @@ func (o *operations) checkRole(ctx context.Context, role ready.Role) error {
 	needed := grants
 	if o.hasFlow() {
 		needed = slices.Concat(grants, flowGrants, o.subscriberGrants(), o.latestGrants())
+	}
+	if o.Knows(sharedrate.Table) && sharedrate.IsDeclared(o.registry) {
+		needed = slices.Concat(needed, relayGrants(sharedrate.Table, "SELECT", "INSERT", "UPDATE"))
 	}
 	missing, err := find(ctx, o, "check the grants", scan.One[string], ready.MissingSQL(needed, role), o.namespace)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/feature/sharedrate"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -193,6 +194,12 @@ func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	return in, nil
 }
 
+func (t *turnTables) LockShared(name string, read statement) (bool, error) {
+	var locked []bool
+	err := t.tx.send(query(&locked, scan.One, sharedrate.PostgresLock, named.Args{"name": name}), bind(read))
+	return err == nil && locked[0], err
+}
+
 func readStates(into *[]flowrows.State, receiver string, keys []stored.Key) statement {
 	args := named.Args{"receiver": receiver, "keys": column(keys, stored.Key.Time)}
 	return query(into, flowrows.ScanState, statesOfKeysSQL, args)
@@ -238,7 +245,7 @@ SELECT id, event_id, target, CASE WHEN taken_at IS NULL THEN 'queued' ELSE 'runn
  WHERE status = 'claimed' AND array_position(ARRAY[@receiver::text], receiver) = 1`
 
 func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
-	var statements []statement
+	statements := column(q.Balances, bind)
 	add := func(s statement) { statements = append(statements, s) }
 	receiver := named.Args{"receiver": t.receiver}
 	held := keysAndIDs(q.Held)
@@ -338,7 +345,7 @@ UPDATE waybill.flow_key SET turn_at = now()
  WHERE receiver = @receiver::text AND held_at > ` + ownKeySQL + ` AND turn_at > now() AND waits = ANY(@reasons::text[])`
 
 func (t *turnTables) Write(c turns.Changes) ([]store.Claimed, int, error) {
-	var statements []statement
+	statements := column(c.Balances, bind)
 	add := func(s statement) { statements = append(statements, s) }
 	var held []int64
 	if len(c.Claim) > 0 {

@@ -22,7 +22,7 @@ func (c claimer) Turn(request store.ClaimRequest, receiver string, f func(turns.
 	})
 }
 
-// turnTables implements turns.Tables. The write lock of the file is also that of the receiver.
+// turnTables implements turns.Tables. The write lock of the file is also that of the receiver and its shared rate.
 // After an error, further statements are left out.
 type turnTables struct {
 	*step
@@ -43,6 +43,12 @@ func (t *turnTables) do(text string, args ...named.Args) (changed bool) {
 		changed, t.err = t.changeRow(text, args...)
 	}
 	return changed
+}
+
+func (t *turnTables) runAll(statements ...sqldb.Statement) {
+	if t.err == nil {
+		t.err = t.run(statements...)
+	}
 }
 
 func keyArg(key stored.Key) named.Args { return named.Args{"key": int64(key)} }
@@ -88,6 +94,11 @@ func (t *turnTables) Begin(pending, requests, due int) (*turns.Inbox, error) {
 	readInto(t, &in.Turns, flowrows.ScanState, dueTurnsSQL, t.receiver, named.Args{"now": t.now, "limit": due})
 	readInto(t, &in.Pending, turns.ScanRow, oldestUnheldSQL, t.receiver, named.Args{"now": t.now, "limit": pending})
 	return in, t.err
+}
+
+func (t *turnTables) LockShared(_ string, read sqldb.Statement) (bool, error) {
+	t.runAll(read)
+	return true, t.err
 }
 
 const turnRowSQL = `
@@ -145,6 +156,7 @@ func (t *turnTables) Read(q turns.Query) (found turns.Found, err error) {
 	if q.Claimed {
 		readInto(t, &found.Claimed, turns.ScanRow, claimedOfReceiverSQL, t.receiver)
 	}
+	t.runAll(q.Balances...)
 	return found, t.err
 }
 
@@ -206,6 +218,7 @@ func (t *turnTables) Write(c turns.Changes) (claimed []store.Claimed, held int, 
 	if len(c.Wake) > 0 {
 		t.do(wakeSQL, t.receiver, named.Args{"now": t.now, "reasons": jsonArray(c.Wake)})
 	}
+	t.runAll(c.Balances...)
 	return claimed, held, t.err
 }
 

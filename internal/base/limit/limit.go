@@ -92,6 +92,10 @@ func (l Limit) Until(b Bucket, n int) time.Duration {
 	if l.Rate == 0 {
 		return 0
 	}
-	seconds := max(b.Used-float64(l.Size()-n), 0) / l.Rate
-	return time.Duration(math.Ceil(min(seconds, longestRefill.Seconds())*1e6)) * time.Microsecond
+	return l.TimeFor(max(b.Used-float64(l.Size()-n), 0))
+}
+
+// TimeFor returns how long a limit with a rate needs to refill that many runs.
+func (l Limit) TimeFor(runs float64) time.Duration {
+	return time.Duration(math.Ceil(min(runs/l.Rate, longestRefill.Seconds())*1e6)) * time.Microsecond
 }

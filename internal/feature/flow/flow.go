@@ -23,6 +23,7 @@ type Rules struct {
 	PerKey     limit.Limit `json:"per_key,omitzero"`
 	Latest     bool        `json:"latest,omitempty"`
 	MaxEvents  int         `json:"max_events,omitempty"` // of a call; 0 without waybill.OnMany
+	SharedRate string      `json:"shared_rate,omitempty" dashboard:"show"`
 }
 
 // Declared returns the rules that a receiver declares.
@@ -42,6 +43,7 @@ func Declared(r *waybill.Receiver) Rules {
 		PerKey:     perSecond(f.PerKey),
 		Latest:     f.Latest,
 		MaxEvents:  r.MaxEvents,
+		SharedRate: f.SharedRate,
 	}
 }
 

@@ -62,7 +62,7 @@ func optionsText(o waybill.Options) string {
 func rulesText(r flow.Rules) string {
 	return fmt.Sprintf("{Keyed:%t Ordered:%t SkipFailed:%t Limit:%s PerKey:%s%s}",
 		r.Keyed, r.Ordered, r.SkipFailed, limitText(r.Limit), limitText(r.PerKey), ifSet("Latest", r.Latest)+
-			ifSet("MaxEvents", r.MaxEvents))
+			ifSet("MaxEvents", r.MaxEvents)+ifSet("SharedRate", r.SharedRate))
 }
 
 func limitText(l limit.Limit) string {

@@ -58,6 +58,12 @@ func (c *claim) ownWait() (reason flow.Reason, notBefore time.Time) {
 		}
 		return "", time.Time{}
 	}
+	if c.all.waitsForShared() {
+		if c.all.Reserved.Runs == 0 { // new work has to cause a claim at once, so that it gets its place
+			return "", time.Time{}
+		}
+		return flow.Rate, c.all.Reserved.At
+	}
 	reason, notBefore = c.all.wait()
 	switch {
 	case reason == flow.Concurrency:

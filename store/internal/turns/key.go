@@ -82,7 +82,8 @@ func (k *key) changed() bool {
 		return true
 	}
 	return k.Waits != old.Waits || !k.TurnAt.Equal(old.TurnAt) || !k.Deferred.Equal(old.Deferred) ||
-		k.From != old.From || k.Head != old.Head || !slices.Equal(k.Claimed, old.Claimed)
+		k.From != old.From || k.Head != old.Head || !slices.Equal(k.Claimed, old.Claimed) ||
+		k.Reserved.Runs != old.Reserved.Runs
 }
 
 // from returns where the key's held rows begin. The state of an idle key is about to be deleted, so the search
@@ -207,6 +208,8 @@ func (k *key) plan() bool {
 		k.Waits, k.TurnAt = flow.Paused, clock.EarliestSet(k.setting.Pause.Until, k.now.Add(pausedWait))
 	case k.isDeferred():
 		k.Waits, k.TurnAt = flow.Deferred, k.Deferred
+	case k.waitsForShared():
+		k.Waits, k.TurnAt = flow.Rate, k.reserve()
 	case k.room() == 0:
 		k.Waits, k.TurnAt = k.wait()
 		if k.Waits == flow.Concurrency && k.ordered {

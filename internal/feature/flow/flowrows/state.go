@@ -34,6 +34,7 @@ type memory struct {
 	Aside    []time.Time  `json:"aside,omitempty"`   // when rows are due again that workers had no room for
 	Ended    float64      `json:"ended,omitempty"`   // deliveries per second, at WrittenAt
 	Deferred time.Time    `json:"deferred,omitzero"` // until
+	Reserved Reservation  `json:"reserved,omitzero"`
 
 	Event int64 `json:"event,omitempty"` // of Head; only in the row of a newest event
 
@@ -41,6 +42,12 @@ type memory struct {
 	NotBefore time.Time `json:"not_before,omitzero"` // its limit allows no claim, unless a run ends
 	ChangedAt time.Time `json:"changed_at,omitzero"` // of the rules by which Claimed was counted
 	Blocks    bool      `json:"blocks,omitempty"`    // by these rules, a failed delivery blocks its key
+}
+
+// Reservation has the runs that a receiver or a key has taken from a shared rate in advance.
+type Reservation struct {
+	Runs int       `json:"runs"`
+	At   time.Time `json:"at"` // when they may start
 }
 
 // ScanState reads held_at, written_at, turn_at, waits and state.

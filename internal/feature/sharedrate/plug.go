@@ -1,0 +1,65 @@
+package sharedrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/plug"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/ready"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+)
+
+// On tables of an older format, claims leave out the receivers that share a rate, and all others keep running. The
+// relay's log, its readiness check and the status say so until the migration.
+
+// Plug is the feature.
+var Plug = plug.Feature{Tables: []string{Table}, Prune: prune, LaneService: awaitMigration}
+
+// ErrOldTables means that the store needs a migration first.
+var ErrOldTables = errors.New("the tables are too old for a shared rate: run `bridge migrate`")
+
+// IsMember reports whether a receiver declares a shared rate. It can be nil.
+func IsMember(r *waybill.Receiver) bool { return r != nil && r.Flow != nil && r.Flow.SharedRate != "" }
+
+// IsDeclared reports whether any receiver of a program shares a rate.
+func IsDeclared(reg *waybill.Registry) bool { return slices.ContainsFunc(reg.Receivers(""), IsMember) }
+
+// Check returns ready.Busy if some of the receivers have to wait for a migration.
+func Check(db sqldb.Tables, receivers []*waybill.Receiver) error {
+	if i := slices.IndexFunc(receivers, IsMember); i >= 0 && !db.Knows(Table) {
+		return ready.Busy{Err: fmt.Errorf("%s doesn't run, because %w", stored.ShownName(receivers[i].Key), ErrOldTables)}
+	}
+	return nil
+}
+
+const checkEvery = 2 * time.Second
+
+func awaitMigration(relay plug.Relay) plug.Service {
+	db, receivers := port.Of(relay.Store).Tables(), relay.Store.Info().Registry.Receivers(relay.Lane)
+	if db == nil || !slices.ContainsFunc(receivers, IsMember) {
+		return plug.Service{}
+	}
+	warn := func(ctx context.Context) {
+		if exists, err := db.Has(ctx, Table); !exists && err == nil {
+			relay.LaneLog().Error("receivers with a shared rate are waiting for a migration", "error", Check(db, receivers))
+		}
+	}
+	return plug.Service{
+		CreateDue: warn,
+		Run: relay.Housekeeping("sharing a rate", func(ctx context.Context, report func(error)) {
+			warn(ctx)
+			for !db.Knows(Table) && clock.Sleep(ctx, checkEvery) {
+				if _, err := db.Has(ctx, Table); err == nil { // the relay reports an outage itself
+					report(Check(db, receivers))
+				}
+			}
+		}),
+	}
+}
