@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -29,7 +30,9 @@ they are, except that setting a rate resets the burst to its default.
 
 By default, a limit applies to all of the receiver's deliveries together. With --per-key it
 applies to each key separately, and --target overrides that for one key. --reset only removes
-the overrides at the level that you select.`,
+the overrides at the level that you select.
+
+If several receivers share a rate, changing the rate or the burst of one changes them all.`,
 		Example: `  bridge limit
   bridge limit crm.sync --rate 20/s --reason 'the CRM is overloaded'
   bridge limit crm.sync --per-key --rate 100/m --burst 10
@@ -104,6 +107,10 @@ func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) e
 	if err != nil {
 		return err
 	}
+	shared, err := read.SharedRates(cmd.Context(), st, receiver)
+	if err != nil {
+		return err
+	}
 	return printAs(cmd, limits, func(out io.Writer) {
 		if len(limits) == 0 {
 			fmt.Fprintln(out, "none of the receivers are ordered or limited")
@@ -123,6 +130,9 @@ func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) e
 			table.add(receiverCell(l.Receiver), subject, l.InForce, l.Declared, set)
 		}
 		table.print(out)
+		for _, sentence := range shared {
+			fmt.Fprintln(out, printable(sentence))
+		}
 		for _, l := range limits {
 			if l.Pause != nil {
 				a.printPause(out, l.Pause.Text, l.Pause.Fix)

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,6 +36,8 @@ type LimitChange struct {
 // SetLimit changes a limit for all processes, which apply it within 2 seconds. The values replace
 // the declared ones until they are reset, even after a deployment. The receiver needs no Flow.
 // Its queued deliveries become pending again, so workers refuse their old messages and log that.
+//
+// If the receiver shares its rate, the rate and the burst change for all receivers that share it.
 func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action Action) (change LimitChange, err error) {
 	defer func() {
 		if err != nil {
@@ -60,7 +63,10 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 	if after.InForce.Concurrency == 0 && after.InForce.Rate == 0 {
 		change.Text = fmt.Sprintf("there %s no limit for %s", is, subject)
 	}
-	if request.Reset && after.Set == nil {
+	setting.By = store.CleanText(action.By)
+	others := forOtherMembers(now, state, setting)
+	change.Text += sharedText(others, is)
+	if request.Reset && after.Set == nil && len(others) == 0 {
 		change.Text = "nothing " + is + " reset, because no operator has set a value: " + change.Text
 		return change, nil
 	}
@@ -73,21 +79,23 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 		}
 	}
 	change.Changed = true
-	setting.By = store.CleanText(action.By)
-	return change, writeSetting(ctx, st, now, setting, action, &recorded{Action: "limit", Filter: request})
+	return change, writeSettings(ctx, st, now, action, &recorded{Action: "limit", Filter: request}, append(others, setting)...)
 }
 
-// writeSetting writes a setting for all keys of a renamed receiver, and records the action.
-func writeSetting(
-	ctx context.Context, st store.Store, now *read.Overview, setting flow.Setting, action Action, did *recorded,
+// writeSettings writes each setting for all keys of a renamed receiver, and records the action.
+func writeSettings(
+	ctx context.Context, st store.Store, now *read.Overview, action Action, did *recorded, settings ...flow.Setting,
 ) error {
-	keys := now.Renames.Keys(setting.Receiver)
+	// Two operators who name different members of a shared rate must lock them in the same order.
+	slices.SortStableFunc(settings, func(a, b flow.Setting) int { return cmp.Compare(a.Receiver, b.Receiver) })
 	return action.transact(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
 		flows := flowrows.TableOf(in)
-		for _, key := range keys {
-			setting.Receiver = key
-			if err := flows.SetLimit(ctx, setting); err != nil {
-				return nil, err
+		for _, setting := range settings {
+			for _, key := range now.Renames.Keys(setting.Receiver) {
+				setting.Receiver = key
+				if err := flows.SetLimit(ctx, setting); err != nil {
+					return nil, err
+				}
 			}
 		}
 		return did, nil

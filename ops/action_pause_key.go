@@ -67,7 +67,7 @@ func PauseKey(
 	}
 	setting := flow.Setting{Receiver: state.Receiver, Scope: flow.OneKey, Target: target, Pause: pause}
 	filter := paused{Lane: now.LaneOf(state.Receiver), Receiver: state.Receiver, Target: target, Until: pause.Until}
-	if err := writeSetting(ctx, st, now, setting, action, &recorded{Action: "pause", Filter: filter}); err != nil {
+	if err := writeSettings(ctx, st, now, action, &recorded{Action: "pause", Filter: filter}, setting); err != nil {
 		return Effect{}, err
 	}
 	return effect, nil
@@ -85,7 +85,7 @@ func ResumeKey(ctx context.Context, st store.Store, receiver, target string, act
 	if _, isPaused := state.Pauses[target]; isPaused {
 		setting := flow.Setting{Receiver: state.Receiver, Scope: flow.OneKey, Target: target, Resume: true}
 		filter := paused{Lane: now.LaneOf(state.Receiver), Receiver: state.Receiver, Target: target}
-		if err := writeSetting(ctx, st, now, setting, action, &recorded{Action: "resume", Filter: filter}); err != nil {
+		if err := writeSettings(ctx, st, now, action, &recorded{Action: "resume", Filter: filter}, setting); err != nil {
 			return Effect{}, err
 		}
 		effect = action.effect(subject, "resumed")

@@ -42,6 +42,7 @@ func (r *Relay) process() store.Process {
 	state.InMemory = r.queue.limiter != nil
 	state.Unwoken = r.isUnwoken(state)
 	state.Flow = true
+	state.SharedRate = true
 	state.Pauses = true
 	state.MaxLostRuns = r.config.MaxLostRuns
 	state.Expiry = r.expiry.receivers != nil

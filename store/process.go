@@ -53,6 +53,8 @@ type QueueState struct {
 	Renamed map[string]string `json:"renamed,omitempty" dashboard:"show"`
 	// Flow reports that the relay applies order and limits. Earlier releases ignore them.
 	Flow bool `json:"flow,omitempty"`
+	// SharedRate reports that the relay applies waybill.Flow.SharedRate. Releases up to 0.12.0 ignore it.
+	SharedRate bool `json:"shared_rate,omitempty"`
 	// Pauses reports that the relay obeys the pauses of keys and schedules, and runs a schedule on request.
 	Pauses bool `json:"pauses,omitempty"`
 	// Expiry reports that the relay cancels expired deliveries itself. Release 0.9.0 leaves that to the workers.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -42,11 +43,15 @@ type limitList struct {
 	At       time.Time        `json:"at"`
 	Receiver string           `json:"receiver,omitempty"` // if the limits are only those of one
 	Limits   []ops.LimitState `json:"limits"`
+	Shared   []string         `json:"shared,omitempty"` // a sentence with the receivers of each shared rate
 }
 
 func limits(r *request) (_ any, err error) {
 	list := &limitList{Receiver: r.FormValue("receiver")}
 	if list.Limits, err = ops.Limits(r.Context(), r.Store, list.Receiver); err != nil {
+		return nil, err
+	}
+	if list.Shared, err = read.SharedRates(r.Context(), r.Store, list.Receiver); err != nil {
 		return nil, err
 	}
 	list.At, err = r.Store.Now(r.Context())

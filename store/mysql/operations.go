@@ -56,7 +56,7 @@ type shared struct {
 	notifier    *notifier
 	turns       *turns.Receivers
 	requester   turns.Requester
-	turnLocks   sync.Map // the id of a row in waybill_key, by receiver
+	turnLocks   sync.Map // the id of a row in waybill_key, by its store.Key
 }
 
 var (

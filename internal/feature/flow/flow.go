@@ -131,6 +131,10 @@ type State struct {
 
 	Blocked     []Blocked // at most five keys with the reason Failed, the oldest first
 	BlockedRows int64     // deliveries behind all such keys
+
+	// Package status/read sets these if the receiver shares its rate.
+	Members        []*State // all that share it, sorted, including this receiver and former names
+	NeedsMigration bool     // the receiver doesn't run until then
 }
 
 // Blocked is an ordered key whose delivery has failed for good.

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
 	"github.com/waybill-go/waybill/internal/status/figures"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -94,6 +96,10 @@ func (r *reader) describe(state *read.Backlog, lane string) {
 		t.Receivers = append(t.Receivers, Receiver{Name: receiver.Name})
 		if receiver.Flow != nil {
 			t.Receivers[i].Rules = receiver.Flow.Rules
+			if others := state.SharedWith(receiver.Flow); len(others) > 0 {
+				t.Doubts = append(t.Doubts, fmt.Sprintf("The waits may be longer than this answer says, because it assumes that %s "+
+					"has its rate to itself, although it shares it with %s.", receiver.Name, phrase.List(others)))
+			}
 		}
 		for _, name := range state.Renames.Keys(receiver.Key) {
 			r.names, r.receivers[name] = append(r.names, name), int32(i)

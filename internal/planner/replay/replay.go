@@ -49,7 +49,7 @@ type Trace struct {
 	SlotsSince    time.Time // when the lane's newest worker started
 	WorkerSlots   []int     // of each of the lane's running workers
 	Notes         []string  // on how a file was read
-	Doubts        []string  // the guesses about a file that could change the answer
+	Doubts        []string  // the guesses that could change the answer
 
 	stalls []stall // those of the outages in which nothing ran
 }

@@ -30,6 +30,7 @@ const (
 	Incoming      = "bridge incoming"
 	Run           = "bridge run"
 	Worker        = "bridge worker"
+	Migrate       = "bridge migrate"
 	RelayAll      = "bridge relay --all-lanes"
 	ShowByValue   = "bridge show --payload KEY=VALUE"
 	ShowPayload   = "bridge show event ID --show-payload"

@@ -66,10 +66,15 @@ func List(all []string) string {
 	if more := len(all) - len(shown); more > 0 {
 		shown = append(shown, fmt.Sprintf("%d more", more))
 	}
-	if last := len(shown) - 1; last > 0 {
-		return strings.Join(shown[:last], ", ") + " and " + shown[last]
+	return All(shown)
+}
+
+// All is List without leaving any out.
+func All(names []string) string {
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
 	}
-	return strings.Join(shown, "")
+	return strings.Join(names, "")
 }
 
 // ShownNames returns the names that operators read for the keys of receivers.

@@ -16,7 +16,7 @@ const FlowIgnored Kind = "flow_ignored"
 var flowIgnoredKind = definition{
 	Kind: FlowIgnored,
 	Meaning: "This program declares an order or limits, but either the running relays don't, or none of the events has" +
-		" a key.",
+		" a key. Or a shared rate doesn't work, because of old relays, old tables, or receivers with different rates.",
 	Reads:     keylessRuns,
 	Reporters: []reporter{ignoredFlows, keyless},
 	Remedy: always("Deploy the same declaration to the programs that run relays. To list the processes:",
@@ -27,9 +27,24 @@ func ignoredFlows(s *read.State) (found []Finding) {
 	for _, r := range s.Receivers {
 		if text := s.IgnoredFlow(r.Key, r.Flow); text != "" {
 			found = append(found, about(r, Finding{Kind: FlowIgnored, What: text}))
+		} else if fault, text := s.FaultOfSharing(r.Flow); fault != 0 {
+			found = append(found, about(r, Finding{Kind: FlowIgnored, What: text, Remedy: sharingRemedy(fault)}))
 		}
 	}
 	return found
+}
+
+func sharingRemedy(fault read.SharingFault) Remedy {
+	switch fault {
+	case read.NeedsMigration:
+		return Remedy{"Migrate the tables. The receiver then starts by itself:", command.Migrate}
+	case read.OldRelays:
+		return Remedy{"Upgrade these relays, or split the quota until you have. To list the processes:", command.Processes}
+	}
+	return Remedy{
+		"Declare the same rates for all of them, or set the rate for one, which changes them all. To list the limits:",
+		command.Limits(""),
+	}
 }
 
 // keylessRuns counts the runs of each receiver whose key function returns no key. An empty key can be right for some

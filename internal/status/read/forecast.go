@@ -259,7 +259,7 @@ func (r *Receiver) atLeastTheRate(minutes float64) float64 {
 		return minutes
 	}
 	whole := r.Flow.Rules.Limit
-	waiting := float64(r.Waiting-r.Queued-r.Waits.Held) / r.mostPerRun()
+	waiting := r.runsUntilDone()
 	switch {
 	case minutes > 0:
 		return max(minutes, (waiting-float64(whole.Size()))/whole.Rate/60)

@@ -25,11 +25,16 @@ func Flows(ctx context.Context, st store.Store, now *Overview) (map[string]*flow
 	for i := range all {
 		states[all[i].Receiver] = &all[i]
 	}
+	isTooOld, err := needsMigration(ctx, st)
+	if err != nil {
+		return nil, err
+	}
 	for _, receiver := range now.Registry.Receivers("") {
 		state := cmp.Or(states[receiver.Key], &flow.State{Receiver: receiver.Key})
 		rules := flow.Declared(receiver)
 		written := slices.ContainsFunc(now.RelaysOf(receiver.Key), func(p store.Process) bool { return p.Queue.Flow })
-		if written || state.Declared != (flow.Rules{}) || rules == (flow.Rules{}) {
+		state.NeedsMigration = isTooOld && rules.SharedRate != ""
+		if !state.NeedsMigration && (written || state.Declared != (flow.Rules{}) || rules == (flow.Rules{})) {
 			continue
 		}
 		states[receiver.Key] = state
@@ -43,6 +48,7 @@ func Flows(ctx context.Context, st store.Store, now *Overview) (map[string]*flow
 			}
 		}
 	}
+	linkMembers(states)
 	return states, nil
 }
 
@@ -107,6 +113,8 @@ func (o *Overview) IgnoredFlow(receiver string, state *flow.State) string {
 		missing = "the option latest"
 	case !own.Limit.None() && applied.Limit.None(), !own.PerKey.None() && applied.PerKey.None():
 		missing = "limits"
+	case own.SharedRate != "" && applied.SharedRate == "":
+		missing = "a shared rate"
 	default:
 		return ""
 	}

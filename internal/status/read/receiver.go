@@ -52,6 +52,9 @@ type Receiver struct {
 	Flow  *flow.State // nil without rules and turns
 	Waits Waits
 
+	sharedWith []string    // see Overview.SharedWith
+	rivals     []*Receiver // the others that share its rate, including former names
+
 	// Only a State has these.
 	Details
 	TaskTypes []taskrows.TypeCount

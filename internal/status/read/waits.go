@@ -33,11 +33,12 @@ type Waits struct {
 // readWaits separates the deliveries that wait for a worker from those that wait for order or limits.
 func (b *Backlog) readWaits(ctx context.Context, st store.Store, states map[string]*flow.State) error {
 	for _, r := range b.Receivers {
-		state := states[r.Key]
-		if state == nil || (!HasRules(state) && len(state.Keys) == 0) {
-			continue
+		if state := states[r.Key]; state != nil && (HasRules(state) || len(state.Keys) > 0) {
+			r.Flow = state
 		}
-		r.Flow = state
+	}
+	for _, r := range Where(b.Receivers, func(r *Receiver) bool { return r.Flow != nil }) {
+		b.addRivals(r)
 		if err := b.readPausedKeys(ctx, flowrows.TableOf(st), r); err != nil {
 			return err
 		}
@@ -128,6 +129,9 @@ func (b *Backlog) addLimited(ctx context.Context, flows flowrows.Table, r *Recei
 	r.Waits.Limited = pending
 	limit, err := r.limitText(ctx, flows, reason, whole)
 	r.Waits.Text = r.Nouns().Count(pending, "delivery is waiting", "deliveries are waiting") + " for " + limit
+	if reason == flow.Rate && len(r.sharedWith) > 0 {
+		r.Waits.Text += ", shared with " + phrase.List(r.sharedWith)
+	}
 	return err
 }
 
@@ -195,7 +199,7 @@ func (r *Receiver) ceiling() (runs, rate float64) {
 	if rules.Ordered {
 		runs = max(keys, 1)
 	}
-	wholeRuns, wholeRate := allowance(rules.Limit)
+	wholeRuns, wholeRate := allowance(limit.Limit{Concurrency: rules.Limit.Concurrency, Rate: r.wholeRate()})
 	return min(runs, wholeRuns), min(rate, wholeRate)
 }
 
@@ -208,7 +212,8 @@ func (r *Receiver) LongestRateWait() time.Duration {
 		_, own := allowance(setting.Over(limit.Limit{}))
 		lowest = min(lowest, own)
 	}
-	return time.Duration(min(1/lowest, RecentTime.Seconds()*365) * float64(time.Second))
+	members := float64(len(r.rivals) + 1) // they take turns
+	return time.Duration(min(members/lowest, RecentTime.Seconds()*365) * float64(time.Second))
 }
 
 func allowance(l limit.Limit) (runs, rate float64) {
