@@ -46,6 +46,9 @@ func TestFlowIsChecked(t *testing.T) {
 		{flow{Limit: limit{Rate: math.NaN()}}, "a rate of NaN"},
 		{flow{Limit: limit{Rate: 2, Per: time.Microsecond}}, "a rate of"},
 		{flow{Limit: limit{Rate: 1, Per: -time.Second}}, "is negative"},
+		{flow{SharedRate: "crm", Key: byNotes, PerKey: limit{Rate: 1}}, ""},
+		{flow{SharedRate: "crm", Limit: limit{Concurrency: 1}}, "no rate to share"},
+		{flow{SharedRate: "crm\x00", Limit: limit{Rate: 1}}, "the name of the shared rate"},
 		{flow{Limit: limit{Burst: 2}}, "without a rate"},
 		{flow{Limit: limit{Per: time.Minute}}, "without a rate"},
 	} {

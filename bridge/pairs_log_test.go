@@ -9,8 +9,9 @@ import (
 
 // siteLog has what the application fired, and what the receiver saw. It has nothing from Waybill's tables.
 type siteLog struct {
-	events firedEvents // by their numbers
-	calls  []loggedCall
+	events  firedEvents // by their numbers
+	calls   []loggedCall
+	ofRival []time.Duration // the starts of its runs
 }
 
 type firedEvent struct {
@@ -22,8 +23,9 @@ type firedEvent struct {
 
 type loggedCall struct {
 	period
-	jobs []job
-	err  error
+	jobs      []job
+	err       error
+	wasKilled bool
 }
 
 func (p period) contains(at time.Duration) bool { return p.from <= at && at < p.to }

@@ -35,6 +35,7 @@ type program struct {
 	snoozes             bool // once for each event
 	subscribes          bool
 	quarantine          bool
+	shares              bool // its rate with a rival, which always has a backlog
 
 	eventTime time.Duration
 }
@@ -56,6 +57,7 @@ var programOptions = []programOption{
 	{"snooze", func(p *program) { p.snoozes = true }},
 	{"subscriber", func(p *program) { p.subscribes = true }},
 	{"quarantine", func(p *program) { p.quarantine = true }},
+	{"shared", func(p *program) { p.shares, p.limit.Rate = true, 1/rateGap.Seconds() }},
 }
 
 func programWith(options ...programOption) (name string, p program) {
@@ -97,6 +99,9 @@ func (p program) options() waybill.Options {
 	flow := waybill.Flow{Ordered: p.ordered, Limit: p.limit}
 	if p.ordered || p.keys > 1 {
 		flow.Key = waybill.KeyOf(func(j job) string { return j.Key })
+	}
+	if p.shares { // half of it is the rival's
+		flow.SharedRate, flow.Limit.Rate = "crm", 2*p.limit.Rate
 	}
 	if flow.Key != nil || flow.Limit != (waybill.Limit{}) {
 		options.Flow = &flow

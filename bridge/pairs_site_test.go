@@ -57,7 +57,10 @@ func simulate(t *testing.T, c pairCase, load traffic) (log siteLog) {
 		defer s.running.Wait()
 		defer stop()
 		s.app = s.open(!c.subscribes)
-		s.running.Go(s.runRelay)
+		s.running.Go(func() { s.runRelay(waybill.DefaultLane) })
+		if c.shares {
+			s.startRival()
+		}
 		s.running.Go(s.superviseWorker)
 		s.running.Go(func() { s.causeTrouble(load) })
 		s.running.Go(func() { s.fireSteadily(load) })
@@ -69,6 +72,9 @@ func simulate(t *testing.T, c pairCase, load traffic) (log siteLog) {
 		s.running.Wait()
 		log = s.log
 	})
+	if c.shares {
+		checkSharedBound(t, c, log)
+	}
 	if *showCalls {
 		t.Logf("the calls with the trouble %q:%s", c.trouble.name, log)
 	}
@@ -104,12 +110,16 @@ func (s *site) open(withReceiver bool) *sqlite.Store {
 	default:
 		waybill.On(reg, "work", one, s.options())
 	}
+	if withReceiver && s.shares {
+		flow := &waybill.Flow{SharedRate: "crm", Limit: waybill.Limit{Rate: s.options().Flow.Limit.Rate}}
+		reg.Add(waybill.Receiver{Key: "rival", Event: "rival", Run: s.receiveAsRival, Options: waybill.Options{Lane: "rival", Flow: flow}})
+	}
 	return sqlitetest.File(s.t, s.path, reg, sqlite.Options{NotifyInterval: requestTime})
 }
 
-func (s *site) runRelay() {
+func (s *site) runRelay(lane string) {
 	p := s.newProcess(s.open(true))
-	r, err := relay.New(relay.Config{Store: p, Backend: s.queue, Logger: slog.New(slog.DiscardHandler)})
+	r, err := relay.New(relay.Config{Store: p, Backend: s.queue, Lane: lane, Logger: slog.New(slog.DiscardHandler)})
 	if err == nil {
 		err = r.Run(p.alive)
 	}
@@ -132,7 +142,8 @@ func (s *site) superviseWorker() {
 func (s *site) runWorker(until time.Duration) {
 	p := s.newProcess(s.open(true))
 	w, err := worker.New(worker.Config{
-		Store: p, Backend: s.queue, Slots: pairSlots, Quarantine: s.quarantine, Logger: slog.New(slog.DiscardHandler),
+		Store: p, Backend: s.queue, Lanes: []string{waybill.DefaultLane}, Slots: pairSlots, Quarantine: s.quarantine,
+		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		s.check(err)
@@ -208,7 +219,7 @@ func (s *site) receive(ctx context.Context, jobs []job) (err error) {
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.log.calls = append(s.log.calls, loggedCall{period{start, s.now()}, jobs, err})
+		s.log.calls = append(s.log.calls, loggedCall{period{start, s.now()}, jobs, err, processFrom(ctx).alive.Err() != nil})
 	}()
 
 	tr := s.trouble

@@ -29,6 +29,7 @@ var sampledCases = []string{
 	"OnMany,expiry/stop",       // expired events were cancelled more slowly than new ones arrived
 	"rate,expiry/restart",      // the relay never forgot one long wait in the queue
 	"rate,snooze/outage",       // a rate made the probes rare
+	"order,shared/outage",      // stands for the cases with a shared rate, which those releases don't have
 	"plain/failing",            // OnMany was several times slower than On
 }
 

@@ -1,6 +1,7 @@
 package bridge_test
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -53,7 +54,8 @@ func (s scope) String() string {
 type change struct {
 	at time.Duration
 	scope
-	to *limit
+	to       *limit
+	onlyRate bool // it was set for another receiver, with which this one shares its rates
 }
 
 // changeTime is the documented time in which a change of a limit takes effect.
@@ -82,18 +84,25 @@ func (r *record) callsByParty() map[party][]*seenCall {
 	return calls
 }
 
+// members returns how many receivers share their rates.
+func (r *record) members() int {
+	return len(slices.DeleteFunc(slices.Clone(r.receivers), func(other receiver) bool { return !other.shares }))
+}
+
 // limitAt returns the limit of a key, or of a whole receiver.
 func (r *record) limitAt(p party, at time.Duration) limit {
 	inForce := func(where scope, otherwise limit) limit {
-		for _, c := range slices.Backward(r.changes) {
-			if c.scope == where && c.at <= at {
-				if c.to == nil {
-					break
-				}
-				return *c.to
+		l := otherwise
+		for _, c := range r.changes {
+			switch to := *cmp.Or(c.to, &otherwise); {
+			case c.scope != where || c.at > at:
+			case c.onlyRate:
+				l = l.withRateOf(to)
+			default:
+				l = to
 			}
 		}
-		return otherwise
+		return l
 	}
 	declared := r.receiver(p.receiver)
 	if p.key == "" {

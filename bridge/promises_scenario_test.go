@@ -30,6 +30,7 @@ type receiver struct {
 	keys          keying
 	ordered       bool
 	latest        bool
+	shares        bool // its rates, with all others that do
 	limit, perKey limit
 }
 
@@ -88,10 +89,26 @@ func newScenario(seed int, first incident) *scenario {
 		r := &s.receivers[s.random.IntN(len(s.receivers))]
 		pick(s, incidents...)(s, s.between(0, troubleTime/2), r)
 	}
+	s.alignMembers()
 	s.addProbes()
 	slices.SortStableFunc(s.steps, func(a, b step) int { return cmp.Compare(a.at, b.at) })
 	return s
 }
+
+// alignMembers gives the receivers that share their rates those of the first, in case an incident has changed some.
+func (s *scenario) alignMembers() {
+	first := s.receivers[0]
+	if first.limit.rate == 0 {
+		first.limit = limit{rate: 20, burst: 1}
+	}
+	for i := range s.receivers {
+		if r := &s.receivers[i]; r.shares {
+			r.limit, r.perKey = r.limit.withRateOf(first.limit), r.perKey.withRateOf(first.perKey)
+		}
+	}
+}
+
+func (l limit) withRateOf(other limit) limit { return limit{l.concurrency, other.rate, other.burst} }
 
 func (s *scenario) addReceiver(name, lane string, keys keying) {
 	r := receiver{name: name, lane: lane, keys: keys, limit: pick(s, receiverLimits...)}
@@ -255,6 +272,28 @@ func (s *scenario) restlessKey(at time.Duration, r *receiver) {
 	for _, when := range []time.Duration{s.between(at, end), end + deferTime + 2*time.Second} {
 		s.add(when, fmt.Sprint("retry the oldest settled deliveries of ", p), func(w *world) { w.retryOldest(p) })
 	}
+}
+
+// sharedRate gives all receivers the same rates, and backlogs of the same customers. An operator then changes one rate.
+func (s *scenario) sharedRate(at time.Duration, first *receiver) {
+	whole, perKey := pick(s, limit{rate: 20, burst: 1}, limit{8, 40, 10}), pick(s, limit{}, limit{rate: 5, burst: 1})
+	for _, name := range []string{"d", "e"} {
+		s.addReceiver(name, pick(s, first.lane, name), pick(s, flowKeys, targets))
+	}
+	s.receivers[len(s.receivers)-1].latest = s.receivers[len(s.receivers)-1].ordered
+	for i := range s.receivers {
+		r := &s.receivers[i]
+		if r.name == "b" || r.name == "c" { // these keep their own limits
+			continue
+		}
+		r.shares, r.limit, r.perKey = true, whole, perKey
+		for customer := range 4 {
+			s.fire(at, party{r.name, fmt.Sprint("customer", customer)}, 25)
+		}
+	}
+	s.interruption(at+s.between(0, 5*time.Second), first)
+	where := pick(s, scope{party: party{receiver: "d"}}, scope{party: party{"d", "customer0"}})
+	s.setLimit(at+s.between(0, 5*time.Second), where, &limit{rate: 10, burst: 2})
 }
 
 // changeLimits changes one limit several times, alongside a backlog.

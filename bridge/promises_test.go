@@ -20,6 +20,7 @@ var promises = map[string]func(*record) error{
 	"latest":      onlyTheLatestEventRuns,
 	"concurrency": concurrencyHolds,
 	"rate":        rateBoundHolds,
+	"shared rate": sharedBoundHolds,
 	"allowance":   noAllowanceIsLost,
 	"deferral":    deferralStopsItsKey,
 	"hanging":     healthyKeysRunBesideHangingOnes,
@@ -42,10 +43,16 @@ func TestPromises(t *testing.T) {
 	for seed := range soak.Longer(latestSeeds) {
 		t.Run(fmt.Sprint("latest=", seed), func(t *testing.T) { checkPromises(t, newScenario(seed, (*scenario).restlessKey)) })
 	}
+	for seed := range soak.Longer(sharedSeeds) {
+		t.Run(fmt.Sprint("shared=", seed), func(t *testing.T) { checkPromises(t, newScenario(seed, (*scenario).sharedRate)) })
+	}
 }
 
 // latestSeeds is the number of further scenarios with Flow.Latest.
 var latestSeeds = soak.Size(1, 2)
+
+// sharedSeeds is the number of further scenarios with Flow.SharedRate.
+var sharedSeeds = soak.Size(1, 10)
 
 func checkPromises(t *testing.T, s *scenario) {
 	t.Parallel()
@@ -145,8 +152,23 @@ func concurrencyHolds(r *record) error {
 }
 
 // At most rate × T + 2 × burst runs start in any time T.
-func rateBoundHolds(r *record) error {
-	for p, calls := range r.callsByParty() {
+func rateBoundHolds(r *record) error { return startsAreBounded(r, r.callsByParty(), 2) }
+
+// If n receivers share their rates, at most rate × T + (n + 1) × burst of their runs start, overall and for each key.
+func sharedBoundHolds(r *record) error {
+	together := map[party][]*seenCall{}
+	for _, c := range r.calls {
+		if r.receiver(c.receiver).shares {
+			for _, p := range []party{{"a", ""}, {"a", c.key}} { // the first member stands for all
+				together[p] = append(together[p], c)
+			}
+		}
+	}
+	return startsAreBounded(r, together, r.members()+1)
+}
+
+func startsAreBounded(r *record, callsByParty map[party][]*seenCall, bursts int) error {
+	for p, calls := range callsByParty {
 		for i, first := range calls {
 			for n, last := range calls[i:] {
 				l := loosest(r.limitsDuring(p, period{first.start, last.start}))
@@ -154,7 +176,7 @@ func rateBoundHolds(r *record) error {
 					break
 				}
 				const rounding = 1e-6
-				if bound := l.rate*(last.start-first.start).Seconds() + 2*float64(l.burst); float64(n+1) > bound+rounding {
+				if bound := l.rate*(last.start-first.start).Seconds() + float64(bursts*l.burst); float64(n+1) > bound+rounding {
 					return fmt.Errorf("%s has %d starts from %s to %s, want at most %.1f", p, n+1, first.start, last.start, bound)
 				}
 			}
@@ -167,7 +189,7 @@ func rateBoundHolds(r *record) error {
 func noAllowanceIsLost(r *record) error {
 	owed, starts := map[party]int{}, map[party]int{}
 	for _, d := range r.mustRun() {
-		if !d.cancelled {
+		if !d.cancelled && !r.receiver(d.receiver).shares { // another member can have used the burst
 			owed[d.party]++
 		}
 	}
@@ -256,7 +278,8 @@ func probesStart(r *record, within time.Duration, applies func(probe party, slow
 		during := period{d.fired, d.fired + within}
 		slow := r.slowParties(during)
 		stopped := slices.ContainsFunc(r.stopped, period{during.from - resumeTime, during.to}.overlaps)
-		if stopped || !applies(d.party, slow, during) {
+		waitsForOthers := r.receiver(d.receiver).shares // its rate is used up, whereas others' backlogs are soon gone
+		if stopped || waitsForOthers || !applies(d.party, slow, during) {
 			continue
 		}
 		if wait := r.firstStart(d) - d.fired; wait > within {

@@ -112,6 +112,9 @@ func (w *world) registry() *waybill.Registry {
 		if r.keys == flowKeys || r.ordered || r.limit != (limit{}) || r.perKey != (limit{}) {
 			added.Flow = &waybill.Flow{Ordered: r.ordered, Latest: r.latest, Limit: declared(r.limit), PerKey: declared(r.perKey)}
 		}
+		if r.shares {
+			added.Flow.SharedRate = "crm"
+		}
 		switch r.keys {
 		case flowKeys:
 			added.Flow.Key = func(_ *waybill.Registry, e *waybill.Event) (string, error) { return keyOf(e) }
@@ -282,7 +285,12 @@ func (w *world) setLimit(where scope, to *limit) {
 	}
 	_, err := ops.SetLimit(w.t.Context(), w.store, request, operator)
 	w.must(err)
-	w.changes = append(w.changes, change{w.now(), where, to})
+	for _, other := range w.receivers {
+		if other.shares && w.receiver(where.receiver).shares && other.name != where.receiver {
+			w.changes = append(w.changes, change{w.now(), scope{party{other.name, where.key}, where.eachKey}, to, true})
+		}
+	}
+	w.changes = append(w.changes, change{w.now(), where, to, false})
 }
 
 func (w *world) liftLimits() {

@@ -64,6 +64,23 @@ func TestLimit(t *testing.T) {
 	})
 }
 
+func TestLimitSaysWhoSharesARate(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, `receivers:
+- {key: import, event: a, lane: bulk, exec: ['true'], flow: &crm {shared_rate: crm, limit: {rate: 100/s}}}
+- {key: update, event: b, exec: ['true'], flow: *crm}
+`)
+		const members = `the shared rate "crm" applies to import and update`
+		if out := b.succeeds("limit").out; strings.Count(out, members) != 1 {
+			t.Errorf("want %q once in:\n%s", members, out)
+		}
+		b.says(b.succeeds("receivers").out, `import rate 100/s; shared rate "crm"`)
+		b.says(b.succeeds("limit", "update", "--rate", "5/s").out, "the rate also changes for import, because it is shared", members)
+		b.says(b.succeeds("limit", "import").out, "import all deliveries rate 5/s rate 100/s")
+	})
+}
+
 // The remedies of a blocked key work, and the key stays text.
 func TestBlockedKey(t *testing.T) {
 	t.Parallel()

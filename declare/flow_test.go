@@ -34,6 +34,7 @@ func TestLoadReadsTheFlow(t *testing.T) {
       ordered: true
       skip_failed: true
       latest: true
+      shared_rate: crm
       limit: {concurrency: 20, rate: 120/min}
       per_key: {concurrency: 1, rate: 5/s, burst: 2}
   - {key: export, event: user.deleted, exec: [no-such-program], flow: {limit: {concurrency: 2}}}
@@ -45,7 +46,7 @@ func TestLoadReadsTheFlow(t *testing.T) {
 	got := *reg.Receiver("crm.sync").Flow
 	got.Key = nil
 	if diff := cmp.Diff(waybill.Flow{
-		Ordered: true, SkipFailed: true, Latest: true,
+		Ordered: true, SkipFailed: true, Latest: true, SharedRate: "crm",
 		Limit: waybill.Limit{Concurrency: 20, Rate: 2, Per: time.Second}, PerKey: waybill.Limit{Concurrency: 1, Rate: 5, Per: time.Second, Burst: 2},
 	}, got); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
@@ -117,6 +118,7 @@ func TestMistakesInAFlow(t *testing.T) {
 		"{per_key: {rate: 1/s}}":                  "5: flow.per_key: this needs a key",
 		"{by: id, skip_failed: true}":             "5: flow.skip_failed: only an ordered receiver",
 		"{by: id, latest: true}":                  "5: flow.latest: only an ordered receiver",
+		"{shared_rate: crm}":                      "5: flow.shared_rate: there is no rate to share",
 		"{limit: 20}":                             "5: flow.limit: this has no fields: write {concurrency:",
 		"{limit: {concurrency: 0}}":               "5: flow.limit.concurrency: 0 is not a whole number above 0",
 		"{limit: {\n\n    concurrency: 10001}}":   "7: flow.limit.concurrency: concurrency 10001 is not between 1 and 10000",

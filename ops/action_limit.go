@@ -65,7 +65,7 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 	}
 	setting.By = store.CleanText(action.By)
 	others := forOtherMembers(now, state, setting)
-	change.Text += sharedText(others, is)
+	change.Text += sharedText(others, action.DryRun)
 	if request.Reset && after.Set == nil && len(others) == 0 {
 		change.Text = "nothing " + is + " reset, because no operator has set a value: " + change.Text
 		return change, nil

@@ -35,7 +35,7 @@ func forOtherMembers(now *read.Overview, state *flow.State, setting flow.Setting
 }
 
 // sharedText continues the text of a change with the other receivers that it applies to.
-func sharedText(others []flow.Setting, is string) string {
+func sharedText(others []flow.Setting, dryRun bool) string {
 	if len(others) == 0 {
 		return ""
 	}
@@ -43,5 +43,9 @@ func sharedText(others []flow.Setting, is string) string {
 	for _, setting := range others {
 		names = append(names, stored.ShownName(setting.Receiver))
 	}
-	return "; the rate " + is + " also changed for " + phrase.All(slices.Compact(names)) + ", because it is shared"
+	changes := "also changes"
+	if dryRun {
+		changes = "would also change"
+	}
+	return "; the rate " + changes + " for " + phrase.All(slices.Compact(names)) + ", because it is shared"
 }

@@ -1040,6 +1040,9 @@ components:
                   type: boolean
               per_key:
                   $ref: '#/components/schemas/ops.Limit'
+              shared_rate:
+                  description: the name under which it shares its rates with other receivers
+                  type: string
               skip_failed:
                   type: boolean
       ops.History:
@@ -1218,7 +1221,7 @@ components:
                   description: the key
                   type: string
               warning:
-                  description: Warning is set for the scope receiver if relays do not apply what this program declares.
+                  description: Warning is set for the scope receiver if relays do not apply what this program declares, or if a shared rate doesn't work.
                   type: string
       ops.LimitValues:
           type: object
@@ -2271,6 +2274,9 @@ components:
               session:
                   description: Session is the number of a lock that ends with the process.
                   type: integer
+              shared_rate:
+                  description: SharedRate reports that the relay applies waybill.Flow.SharedRate. Releases up to 0.12.0 ignore it.
+                  type: boolean
               short_of_connections:
                   description: ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's MaxConns, or because the server had no connections to spare.
                   type: array
@@ -2920,6 +2926,11 @@ components:
               receiver:
                   description: if the limits are only those of one
                   type: string
+              shared:
+                  description: a sentence with the receivers of each shared rate
+                  type: array
+                  items:
+                      type: string
       web.receiverPage:
           type: object
           required: [at, busiest_keys, cancelled_last_hour, chart, declared, done_in_seconds, done_per_minute, errors, expired_last_hour, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, run_times, running, scheduled, state, times, waiting]

@@ -28,6 +28,19 @@ func TestQuietReceivers(t *testing.T) {
 	})
 }
 
+func TestLimitsPageSaysWhoSharesARate(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		for _, key := range []string{"erp.import", "erp.update"} {
+			b.store.Info().Registry.Add(waybill.Receiver{
+				Key: key, Event: "erp", Run: func(context.Context, *waybill.Delivery) error { return nil },
+				Options: waybill.Options{Flow: &waybill.Flow{SharedRate: "erp", Limit: waybill.Limit{Rate: 5}}},
+			})
+		}
+		b.shows(b.get("rita", "limits?receiver=erp.update"), 200, "applies to erp.import and erp.update")
+		b.shows(b.get("oscar", "limit?receiver=erp.update&rate=1/m"), 200, "the rate would also change for erp.import")
+	})
+}
+
 func TestChangeALimit(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.shows(b.get("rita", "limits"), 200, "No limits")

@@ -17,7 +17,8 @@ import (
 )
 
 // Flows maps the names of queues to their order and limits. They only apply to tasks that you enqueue through the
-// [Outbox]. Use the [Key] option to give each task its key.
+// [Outbox]. Use the [Key] option to give each task its key. Queues with the same SharedRate share their rates,
+// also with the receivers of the same store.
 //
 // In an ordered queue without SkipFailed, the Inspector refuses to archive a task before its turn, because later
 // tasks would overtake it. With Latest, a task with ProcessIn runs at the earliest time of those that it replaces,

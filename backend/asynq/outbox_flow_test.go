@@ -77,6 +77,30 @@ func TestFlowsNeedNewTables(t *testing.T) {
 	})
 }
 
+func TestQueuesShareARate(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupOutbox(t)
+		bulk := uniqueQueue(t)
+		b.config.Queues[bulk] = 1
+		crm := waybill.Flow{SharedRate: "crm", PerKey: waybill.Limit{Rate: 1, Per: time.Hour}}
+		b.must(b.openWith(b.store, map[string]waybill.Flow{b.queue: crm, bulk: crm}))
+		for _, queue := range []string{b.queue, bulk} {
+			for _, key := range []string{"acme", "zeta"} {
+				_, err := b.outbox.EnqueueNow(t.Context(), hibiken.NewTask("sync", nil), hibiken.Queue(queue), asynq.Key(key))
+				b.must(err)
+			}
+		}
+		b.outbox.AwaitRedis()
+		b.handler = hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil })
+		defer b.start()()
+		time.Sleep(5 * time.Second)
+		if ran, err := b.store.Matching(t.Context(), store.Filter{Status: waybill.Succeeded}); ran != 2 {
+			t.Errorf("%d tasks have run, want one of each key: %v", ran, err)
+		}
+	})
+}
+
 func TestKeyIsTheTarget(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ const FlowIgnored Kind = "flow_ignored"
 var flowIgnoredKind = definition{
 	Kind: FlowIgnored,
 	Meaning: "This program declares an order or limits, but either the running relays don't, or none of the events has" +
-		" a key. Or a shared rate doesn't work, because of old relays, old tables, or receivers with different rates.",
+		" a key.",
 	Reads:     keylessRuns,
 	Reporters: []reporter{ignoredFlows, keyless},
 	Remedy: always("Deploy the same declaration to the programs that run relays. To list the processes:",

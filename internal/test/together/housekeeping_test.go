@@ -267,6 +267,7 @@ func (s *shop) openAs(address string, reg *waybill.Registry) store.Store {
 // limited is a role that has only the given privileges on all tables.
 type limited struct {
 	*shop
+	user  string
 	open  func(keep time.Duration) store.Store
 	grant func(privileges, table string)
 	admin func(statements string)
@@ -310,6 +311,7 @@ func withLimitedRole(t *testing.T, privileges string, test func(limited)) {
 			db.Connect(config)
 			st = db.Open(reg)
 		}
+		l.user = user
 		l.open = func(keep time.Duration) store.Store { return keeping{st, keep} }
 		test(l)
 	}, testDatabase)
