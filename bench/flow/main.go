@@ -44,7 +44,7 @@ var cases = []struct {
 	{"hang", bench.hang}, {"backlog", bench.backlog}, {"slow-runs", bench.slowRuns}, {"stuck", bench.stuck},
 	{"rate", bench.rate}, {"new-key", bench.newKey}, {"ordered", bench.orderedKeys}, {"targets", bench.targets},
 	{"one-key", bench.oneKey}, {"blocked", bench.blocked}, {"snapshot", bench.snapshot},
-	{"incoming", bench.incoming}, {"batches", bench.batches},
+	{"incoming", bench.incoming}, {"batches", bench.batches}, {"shared-rate", bench.sharedRate},
 }
 
 // onlyPostgres has the cases that count PostgreSQL's buffers.

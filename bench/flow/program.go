@@ -52,6 +52,7 @@ type setup struct {
 	onEach    bool
 	neighbour bool // declares a second receiver in the lane, with empty runs
 	noWindow  bool
+	lanes     []string      // beside the default one
 	relays    int           // defaults to 1
 	slots     int           // defaults to 64
 	lasts     time.Duration // each run
@@ -108,6 +109,11 @@ func (b bench) with(ctx context.Context, s setup, f func(*program) error) (err e
 		return err
 	}
 	cleanup.OnEnd(func(ctx context.Context) error { return scratch.DeleteQueue(ctx, p.queueOptions.URL, p.queueName()) })
+	for _, lane := range s.lanes {
+		cleanup.OnEnd(func(ctx context.Context) error {
+			return scratch.DeleteQueue(ctx, p.queueOptions.URL, p.options.Namespace+"-"+lane)
+		})
+	}
 	if s.queue == asynqOutbox {
 		err = p.openOutbox(ctx)
 	} else {
