@@ -37,7 +37,7 @@ var knownFailures = []knownFailure{{
 	atMost: 45 * time.Second,
 }, {
 	reason:  "a key of OnMany stands still for each call that hangs, until the bad event is alone",
-	promise: during, always: "OnMany,(rate|concurrency|expiry|once|subscriber|quarantine)/hanging", sometimes: "OnMany,keys/hanging",
+	promise: during, always: "OnMany,(rate|concurrency|expiry|once|subscriber|quarantine)/hanging", sometimes: "OnMany,(keys|shared)/hanging",
 	atMost: 48 * time.Second,
 }, {
 	reason:  "the oldest events expire while a key of OnMany waits for its calls to stop crashing",
@@ -45,7 +45,7 @@ var knownFailures = []knownFailure{{
 	atMost: 36 * time.Second, stragglers: 50,
 }, {
 	reason:  "a key of OnMany stands still for each call that crashes, until the bad event is alone",
-	promise: during, always: "OnMany,(rate|concurrency|once|subscriber)/crashing", sometimes: "OnMany,(keys|quarantine)/crashing",
+	promise: during, always: "OnMany,(rate|concurrency|once|subscriber)/crashing", sometimes: "OnMany,(keys|quarantine|shared)/crashing",
 	atMost: 36 * time.Second, stragglers: pairSlots,
 }, {
 	reason:  "while a call of OnMany hangs or crashes, On would use its other slots",
@@ -53,7 +53,7 @@ var knownFailures = []knownFailure{{
 	atMost: 36 * time.Second,
 }, {
 	reason:  "the calls that isolate a bad event use up a low rate",
-	promise: during, always: "OnMany,rate/failing",
+	promise: during, always: "OnMany,rate/failing", sometimes: "OnMany,shared/failing",
 	atMost: 24 * time.Second,
 }, {
 	reason:  "the calls that isolate an event that returns Unavailable take long, especially with a low rate",
