@@ -133,7 +133,7 @@ type State struct {
 	BlockedRows int64     // deliveries behind all such keys
 
 	// Package status/read sets these if the receiver shares its rate.
-	Members        []*State // all that share it, sorted, including this receiver and former names
+	Members        []*State `dashboard:"show"` // all that share it, sorted, including this receiver and former names
 	NeedsMigration bool     // the receiver doesn't run until then
 }
 

@@ -235,7 +235,7 @@ func TestMembersClaimTheSameKeysAtOnce(t *testing.T) {
 			}
 			relays = append(relays, b.process(flows.registry()), b.process(flows.registry()))
 		}
-		const minutes = 3
+		const minutes = 2 // without sharing, each of the three would get a row at once
 		for range minutes {
 			var claims sync.WaitGroup
 			for i, relay := range relays {
@@ -296,40 +296,63 @@ func TestHighestRateOfTheMembersBoundsTheTotal(t *testing.T) {
 	})
 }
 
-func TestChangeOfASharedRateAppliesToReservations(t *testing.T) {
+func TestRaiseOfASharedRateAppliesToReservations(t *testing.T) {
 	for scope, f := range map[flow.Scope]func(waybill.Limit) waybill.Flow{
 		flow.Receiver: func(l waybill.Limit) waybill.Flow { return waybill.Flow{Limit: l} },
 		flow.EachKey:  func(l waybill.Limit) waybill.Flow { return waybill.Flow{Key: byPayload, PerKey: l} },
 	} {
-		t.Run("raise "+string(scope), func(t *testing.T) {
+		key := map[flow.Scope]string{flow.EachKey: "/acme"}[scope]
+		t.Run(string(scope), func(t *testing.T) {
 			onEachStore(t, threeWith(f(waybill.Limit{Rate: 1, Per: 24 * time.Hour})).registry(), func(b *testBundle) {
-				b.fireFor("a", "acme", 1)
-				b.fireFor("b", "acme", 1)
-				b.play(1, "a b")
-				b.claimFor("b", 0)
-				b.limitAll("a b", flow.Setting{Scope: scope, Rate: new(1.0)})
-				b.claimFor("b", 1)
+				b.fireFor("a", "acme", 10)
+				b.fireFor("b", "acme", 10)
+				b.play(1, "a b") // b reserves tomorrow's run
+				b.limitAll("a b", flow.Setting{Scope: scope, Rate: new(1.0 / 60)})
+				if got := b.play(5, "a b"); got["a"+key] < 2 || got["b"+key] < 2 || got["a"+key]+got["b"+key] != 5 {
+					b.Errorf("got %v in 5 minutes, want 5 in about equal parts", got)
+				}
 			})
 		})
 	}
-	t.Run("lower", func(t *testing.T) {
-		t.Parallel()
-		bubble.Test(t, func(t *testing.T) {
-			fast := waybill.Flow{Limit: waybill.Limit{Rate: 1000, Burst: 40}} // it reserves 20 runs
+}
+
+// The clock of SQLite can stand still, which such a high rate needs.
+func TestLargeReservationDoesNotStopALoweredRate(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"its member returns", "its member is gone"} {
+		bubble.Run(t, name, func(t *testing.T) {
+			fast := waybill.Flow{Limit: waybill.Limit{Rate: 1000, Burst: 40}}
 			b := setup(t, stores.SQLite(t, shop), threeWith(fast).registry())
 			clock, now := b.store.(interface{ StopClock(time.Time) }), time.Now()
 			clock.StopClock(now)
 			b.fireFor("a", "", 40)
 			b.fireFor("b", "", 40)
+			b.fireFor("c", "", 1)
 			b.finish(b.claimFor("a", 40), success)
-			b.claimFor("b", 0)
-			b.limitAll("a b", flow.Setting{Scope: flow.Receiver, Rate: new(1.0 / 60)})
-			b.claimFor("b", 0)
-			b.fireFor("a", "", 1)
-			b.claimFor("a", 0)
+			b.claimFor("b", 0) // reserves 20 runs
+			b.limitAll("a b c", flow.Setting{Scope: flow.Receiver, Rate: new(1.0 / 60)})
+			if name == "its member returns" {
+				b.claimFor("b", 0)
+			} else {
+				clock.StopClock(now.Add(time.Second))
+			}
+			b.claimFor("c", 0)
 			clock.StopClock(now.Add(2 * time.Minute))
-			b.claimFor("a", 1)
+			b.claimFor("c", 1)
 		})
+	}
+}
+
+func TestConcurrencyIsNotShared(t *testing.T) {
+	one := waybill.Limit{Concurrency: 1, Rate: 1, Per: time.Minute, Burst: 2}
+	onEachStore(t, threeWith(waybill.Flow{Limit: one}).registry(), func(b *testBundle) {
+		b.fireFor("a", "", 5)
+		b.fireFor("b", "", 5)
+		b.claimFor("a", 1)
+		b.claimFor("b", 1)
+		if wait := must(flowrows.TableOf(b.store).Wait(b.Context(), "b", ""))(b.T); wait.Reason != flow.Concurrency {
+			b.Errorf("b waits for %+v, want its concurrency", wait)
+		}
 	})
 }
 
