@@ -43,7 +43,10 @@ func (b bench) sharedRate(ctx context.Context) ([]result, error) {
 	}
 	return []result{
 		{What: "starts a second of all members", Value: rates[0], Against: "the rate", Base: sharedPerSecond, AtLeast: 0.95},
-		{What: "starts a second of the slowest member", Value: worst.smallestPart, Against: "a third", Base: rates[0] / 3, AtLeast: 0.9},
+		{
+			What: "starts a second of the slowest member", Value: worst.smallestPart,
+			Against: "a third", Base: rates[0] / 3, AtLeast: 0.9,
+		},
 		{
 			What: "most starts above rate × T in any time T", Value: worst.excess,
 			Against: "5 × Burst", Base: float64(len(allMembers)+1) * sharedPerSecond, AtMost: 1,
@@ -62,7 +65,8 @@ func (b bench) shareRate(ctx context.Context, p *program) (trial sharedTrial, er
 	}
 	err = p.serveMembers(ctx, func(ctx context.Context, st store.Store) error {
 		fire := func(member, key string, n int) error {
-			_, err := st.FireAll(ctx, slices.Repeat([]any{waybill.Event{Name: member, Payload: strconv.AppendQuote(nil, key)}}, n)...)
+			event := waybill.Event{Name: member, Payload: strconv.AppendQuote(nil, key)}
+			_, err := st.FireAll(ctx, slices.Repeat([]any{event}, n)...)
 			return err
 		}
 		for _, member := range busyMembers {
@@ -127,7 +131,8 @@ func (p *program) serveMembers(ctx context.Context, f func(context.Context, stor
 			return err
 		}
 		for _, lane := range allMembers {
-			r, err := relay.New(relay.Config{Store: st, Backend: queue, Lane: lane, ID: fmt.Sprint("relay-", len(parts)), Logger: log})
+			id := fmt.Sprint("relay-", len(parts))
+			r, err := relay.New(relay.Config{Store: st, Backend: queue, Lane: lane, ID: id, Logger: log})
 			if err != nil {
 				return err
 			}

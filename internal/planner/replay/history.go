@@ -97,8 +97,8 @@ func (r *reader) describe(state *read.Backlog, lane string) {
 		if receiver.Flow != nil {
 			t.Receivers[i].Rules = receiver.Flow.Rules
 			if others := state.SharedWith(receiver.Flow); len(others) > 0 {
-				t.Doubts = append(t.Doubts, fmt.Sprintf("The waits may be longer than this answer says, because it assumes that %s "+
-					"has its rate to itself, although it shares it with %s.", receiver.Name, phrase.List(others)))
+				t.Doubts = append(t.Doubts, fmt.Sprintf("The waits may be longer than this answer says, because it assumes "+
+					"that %s has its rate to itself, although it shares it with %s.", receiver.Name, phrase.List(others)))
 			}
 		}
 		for _, name := range state.Renames.Keys(receiver.Key) {

@@ -45,7 +45,8 @@ func balancesOf(keys []stored.Key, rows []sharedrate.Balance) map[stored.Key]*ba
 // withoutMembers leaves out the receivers that would have to run without their shared rate on older tables. They don't
 // declare their rules either, because older relays would give each of them the whole rate.
 func (rs *Receivers) withoutMembers(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return sharedrate.IsMember(rs.Registry.Receiver(name)) })
+	isMember := func(name string) bool { return sharedrate.IsMember(rs.Registry.Receiver(name)) }
+	return slices.DeleteFunc(slices.Clone(names), isMember)
 }
 
 // lockShared reports false if the claim of another member has the lock.
