@@ -26,7 +26,8 @@ INSERT INTO new.delivery (event_id, receiver, target_digest, max_attempts, avail
 SELECT id, 'backlog', '', 1, now(), now() FROM events`
 
 const ordersSQL = `
-CREATE TABLE public.orders (id bigserial PRIMARY KEY, reserved int DEFAULT 0, mailed int DEFAULT 0);
+CREATE TABLE public.orders (id bigserial PRIMARY KEY, reserved int DEFAULT 0, mailed int DEFAULT 0, has_schedule bool);
+CREATE TABLE public.reminders (id text, at timestamptz);
 CREATE TABLE public.open AS SELECT true`
 
 // Programs of commit 95ea729 and of today fire and deliver, before, during and after the migration.
@@ -92,6 +93,43 @@ func TestRollingUpgradeWithTheGrantsFromBefore(t *testing.T) {
 	b.closeShop()
 	b.stop(older)
 	b.stop(newer)
+	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
+}
+
+// The shop starts to use schedules with keys and a shared rate, goes back to the last release until those keys are overdue,
+// and returns. Its role only has the grants from before the migration.
+func TestRollingUpgradeAndRollbackWithTheFeaturesOfFormat10(t *testing.T) {
+	const main = "internal/test/upgrade/testdata/shop"
+	b := setup(t, "postgres").load(9)
+	released, current := b.buildBoth("shop", lastRelease)
+	withFeatures := release.BuildWithTags(b, "features", release.Checkout, main)
+	role, url := b.userOfFormat9()
+	b.source = url
+	start := b.shops("asynq")
+	b.exec("GRANT ALL ON orders, orders_id_seq, open, reminders TO " + role)
+	older, newer := start(released), start(released)
+	deploy := func(program string) {
+		for range 2 {
+			b.stop(older)
+			older, newer = newer, start(program)
+		}
+	}
+	b.migrate()
+	deploy(current)
+	deploy(withFeatures)
+	deploy(released)
+	time.Sleep(time.Minute)
+	b.awaitOrders(300)
+	deploy(withFeatures)
+	b.closeShop()
+	time.Sleep(time.Minute)
+	poll.Until(b, "all schedules have ended", func() bool { return b.rows("SELECT count(*) FROM new.schedule_key")[0] == "0" })
+	b.stop(older)
+	b.stop(newer)
+	b.Logf("%d orders had a schedule", b.orders("has_schedule"))
+	b.equal("some orders had a schedule", b.orders("has_schedule") > 0, true)
+	b.equal("orders without a reminder", b.orders("has_schedule AND id::text NOT IN (SELECT id FROM reminders)"), 0)
+	b.equal("repeated reminders", b.rows("SELECT count(*) - count(DISTINCT (id, at)) FROM reminders"), []string{"0"})
 	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
 }
 

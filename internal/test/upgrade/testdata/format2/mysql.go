@@ -32,7 +32,7 @@ func recordMySQL() {
 	const here = "table_schema = DATABASE()"
 	for _, found := range query(db, "SELECT table_name, auto_increment FROM information_schema.tables WHERE "+here+" ORDER BY 1") {
 		table, counter := found[0].String, found[1]
-		columns := query(db, "SELECT GROUP_CONCAT(column_name ORDER BY ordinal_position SEPARATOR ', ') FROM information_schema.columns WHERE "+
+		columns := query(db, "SELECT GROUP_CONCAT(IF(column_name = 'key', '`key`', column_name) ORDER BY ordinal_position SEPARATOR ', ') FROM information_schema.columns WHERE "+
 			here+" AND table_name = '"+table+"' AND extra NOT LIKE '%STORED%'")[0][0].String
 		var rows []string
 		for _, row := range query(db, "SELECT "+columns+" FROM "+table) {

@@ -36,6 +36,13 @@ import (
 
 type placed struct{ ID int64 }
 
+// features.go replaces these.
+var (
+	stockOptions waybill.Options
+	addFeatures  = func(*waybill.Registry, *postgres.Store) {}
+	addToOrder   = func(context.Context, *postgres.Store, pgx.Tx, int64) {}
+)
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		log.Fatal(err)
@@ -55,8 +62,9 @@ func main() {
 	waybill.OnTx(reg, "stock", func(ctx context.Context, tx pgx.Tx, event placed) error {
 		_, err := tx.Exec(ctx, "UPDATE orders SET reserved = reserved + 1 WHERE id = $1", event.ID)
 		return err
-	})
+	}, stockOptions)
 	st := must(postgres.Open(ctx, pool, reg))
+	addFeatures(reg, st)
 
 	redis, config := must(asynq.ParseRedisURI(os.Args[2])), asynq.Config{Concurrency: 4, Queues: map[string]int{os.Args[3]: 1}}
 	outbox, server := must(waybillasynq.NewOutbox(st, redis, config)), asynq.NewServer(redis, config)
@@ -106,6 +114,7 @@ func place(
 ) (took time.Duration) {
 	tx := must(pool.Begin(ctx))
 	for _, id := range must(pgx.CollectRows(must(tx.Query(ctx, "INSERT INTO orders SELECT FROM open RETURNING id")), pgx.RowTo[int64])) {
+		addToOrder(ctx, st, tx, id)
 		began := time.Now()
 		must(st.Fire(ctx, tx, placed{id}))
 		took = time.Since(began)
