@@ -16,7 +16,7 @@ const FlowIgnored Kind = "flow_ignored"
 var flowIgnoredKind = definition{
 	Kind: FlowIgnored,
 	Meaning: "This program declares an order or limits, but either the running relays don't, or none of the events has" +
-		" a key.",
+		" a key. It also covers a shared rate whose receivers disagree, or whose relays or tables are too old.",
 	Reads:     keylessRuns,
 	Reporters: []reporter{ignoredFlows, keyless},
 	Remedy: always("Deploy the same declaration to the programs that run relays. To list the processes:",
