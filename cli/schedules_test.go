@@ -95,11 +95,11 @@ func TestKeysOfASchedule(t *testing.T) {
 		b.receivers = ""
 		for pattern, args := range map[string][]string{
 			`(?m)^scan +2 keys +- +2060-01-01 00:00:00 +0 +"no running relay declares it; FAILS for 1 key, starting with o'brien\\x1b\[2J: no plan`: nil,
-			`(?m)^scan +@daily +2060-01-01 00:00:00 +2060-01-02 00:00:00\n\z`:                                                                      {"--key", "acme"},
-			`(?m)^scan FAILS: "no plan for o'brien\\x1b\[2J"$`:                                                                                       {"--key", odd},
-			`\Ano schedule has this key\n\z`:                                                                                                       {"--key", "nobody"},
-			`\A\[\]\n\z`:                                                                                                                           {"--key", "nobody", "--json"},
-			`"keys": {\s+"count": 2,\s+"overdue": 0,\s+"failing": 1,`:                                                                              {"--json"},
+			`(?m)^scan +@daily +2060-01-01 00:00:00 +2060-01-02 00:00:00\n\z`:                                                                       {"--key", "acme"},
+			`(?m)^scan FAILS: "no plan for o'brien\\x1b\[2J"$`:                                                                                      {"--key", odd},
+			`\Ano schedule has this key\n\z`:                                                                                                        {"--key", "nobody"},
+			`\A\[\]\n\z`:                                                                                                                            {"--key", "nobody", "--json"},
+			`"keys": {\s+"count": 2,\s+"overdue": 0,\s+"failing": 1,`:                                                                               {"--json"},
 		} {
 			if got := b.succeeds(append([]string{"schedules"}, args...)...).out; !regexp.MustCompile(pattern).MatchString(got) {
 				t.Errorf("%q:\n%s\nwant %s", args, got, pattern)

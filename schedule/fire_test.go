@@ -182,20 +182,29 @@ func TestAnEventWithoutAReceiverIsReported(t *testing.T) {
 }
 
 func TestATargetsFunctionThatHangsFailsOnlyItsKey(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
-		reg := b.registry()
-		waybill.OnEach(reg, "report.upload", func(ctx context.Context, due reportDue) ([]waybill.Target, error) {
-			if due.Customer == "c0001" {
-				<-ctx.Done()
-			}
-			return nil, ctx.Err()
-		}, func(context.Context, reportDue, string) error { return nil })
-		keys := numbered(5)
-		b.set(atSix, keys...)
-		b.run(b.db.Open(reg))
-		b.after(30*time.Second, reportsAt("01T06:00", slices.Delete(keys, 1, 2))...)
-		b.contains(b.get("c0001").Error, "key and targets functions")
-	})
+	for _, eventTime := range []time.Duration{0, 2 * time.Second} {
+		t.Run(eventTime.String(), func(t *testing.T) {
+			onEachStore(t, func(b *testBundle) {
+				b.event = func(customer string, at time.Time) (any, error) {
+					time.Sleep(eventTime - time.Duration(time.Now().Nanosecond())) // slow calls end together
+					return report(customer, at)
+				}
+				reg := b.registry()
+				waybill.OnEach(reg, "report.upload", func(ctx context.Context, due reportDue) ([]waybill.Target, error) {
+					if due.Customer == "c0001" {
+						<-ctx.Done()
+					}
+					return nil, ctx.Err()
+				}, func(context.Context, reportDue, string) error { return nil })
+				keys := numbered(5)
+				b.at("01-01 05:59:59")
+				b.set(atSix, keys...)
+				b.run(b.db.Open(reg))
+				b.after(20*time.Second, reportsAt("01T06:00", slices.Delete(keys, 1, 2))...)
+				b.contains(b.get("c0001").Error, "key and targets functions")
+			})
+		})
+	}
 }
 
 func TestAUsedDedupeKeySkipsThatTime(t *testing.T) {
@@ -247,6 +256,28 @@ func TestARelayThatRunsOnceFiresAllDueKeys(t *testing.T) {
 		b.must(err)
 		_, err = r.Once(b.Context(), 0)
 		if b.must(err); b.db.Count("event") != 59 {
+			b.Errorf("%d events", b.db.Count("event"))
+		}
+	})
+}
+
+// The relay calls the function for b, and its transaction then locks a instead, as can happen when two runs overlap.
+func TestARelayThatRunsOnceWaitsForItsCalls(t *testing.T) {
+	onEachServer(t, func(b *testBundle) {
+		b.set(atSix, "a")
+		b.set("1 6 * * *", "b")
+		b.at("01-01 06:02:00")
+		edit := b.begin()
+		b.must(b.setIn(edit, "a", atNine))
+		b.event = func(customer string, at time.Time) (any, error) {
+			_ = edit.Rollback()
+			time.Sleep(2 * time.Second)
+			return report(customer, at)
+		}
+		r, err := relay.New(relay.Config{Store: b.db.Open(b.registry()), Backend: local.New(), Logger: b.logger})
+		b.must(err)
+		_, err = r.Once(b.Context(), 0)
+		if b.must(err); b.db.Count("event") != 2 {
 			b.Errorf("%d events", b.db.Count("event"))
 		}
 	})

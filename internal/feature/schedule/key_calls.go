@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/panics"
@@ -53,6 +54,7 @@ func (c *keyCalls) open() (running int, ended []string) {
 			ended = append(ended, key)
 		}
 	}
+	slices.Sort(ended) // so that a page of one row gets the same row again
 	return running, ended
 }
 
@@ -91,6 +93,15 @@ func (c *keyCalls) result(key string, at time.Time) (any, error) {
 	default:
 		call.collected = true
 		return nil, errHangs
+	}
+}
+
+// keepResults replaces endPage after a rollback.
+func (c *keyCalls) keepResults(steps []*keyStep) {
+	for _, s := range steps {
+		if call := c.byKey[s.row.Key]; call != nil {
+			call.collected = false
+		}
 	}
 }
 

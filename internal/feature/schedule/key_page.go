@@ -73,7 +73,15 @@ func (s *keyStep) fail(now time.Time, err error) {
 
 func (p *keyPage) run(ctx context.Context, limit int) error {
 	_, ended := p.calls.open()
-	defer p.calls.endPage(ended)
+	ended = ended[:min(len(ended), limit)]
+	limit -= len(ended)
+	defer func() {
+		if p.broke != nil { // smaller pages will try the same rows
+			p.calls.keepResults(p.steps)
+		} else {
+			p.calls.endPage(ended)
+		}
+	}()
 	if p.callFirst > 0 { // the transaction then finds the results waiting
 		rows, pause, err := KeysOf(p.store).lockDue(ctx, p.name, p.now, ended, limit)
 		if err != nil || len(rows) == 0 {

@@ -184,12 +184,18 @@ func (f *keyFirer) look(ctx context.Context) (wait time.Duration, err error) {
 }
 
 // fireUntil tries each key that is due at a time. It waits for slow calls, because nobody would collect them later.
-func (f *keyFirer) fireUntil(ctx context.Context, now time.Time) (err error) {
+func (f *keyFirer) fireUntil(ctx context.Context, now time.Time) error {
 	f.callFirst = timeout
-	for more := true; more && err == nil; {
-		more, err = f.firePage(ctx, now)
+	for {
+		found, err := f.firePage(ctx, now)
+		running, ended := f.calls.open()
+		switch {
+		case err != nil || (!found && running+len(ended) == 0):
+			return err
+		case !found:
+			clock.Sleep(ctx, collectEvery)
+		}
 	}
-	return err
 }
 
 // firePage reports whether it has found any rows that it could lock.
