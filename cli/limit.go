@@ -32,7 +32,8 @@ By default, a limit applies to all of the receiver's deliveries together. With -
 applies to each key separately, and --target overrides that for one key. --reset only removes
 the overrides at the level that you select.
 
-If several receivers share a rate, changing the rate or the burst of one changes them all.`,
+If several receivers share a rate, changing the rate or the burst of one changes them all, and a
+new rate keeps a smaller burst.`,
 		Example: `  bridge limit
   bridge limit crm.sync --rate 20/s --reason 'the CRM is overloaded'
   bridge limit crm.sync --per-key --rate 100/m --burst 10

@@ -81,6 +81,21 @@ func TestLimitSaysWhoSharesARate(t *testing.T) {
 	})
 }
 
+func TestANewSharedRateKeepsASmallBurst(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, `receivers:
+- {key: import, event: a, exec: ['true'], flow: &crm {shared_rate: crm, limit: {rate: 80/s, burst: 5}}}
+- {key: update, event: b, exec: ['true'], flow: *crm}
+- {key: alone, event: c, exec: ['true'], flow: {limit: {rate: 80/s, burst: 5}}}
+`)
+		b.succeeds("limit", "update", "--rate", "40/s")
+		b.says(b.succeeds("limit", "import").out, "import all deliveries rate 40/s, burst 5 rate 80/s")
+		b.succeeds("limit", "alone", "--rate", "40/s")
+		b.says(b.succeeds("limit", "alone").out, "alone all deliveries rate 40/s rate 80/s")
+	})
+}
+
 // The remedies of a blocked key work, and the key stays text.
 func TestBlockedKey(t *testing.T) {
 	t.Parallel()

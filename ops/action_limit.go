@@ -37,7 +37,8 @@ type LimitChange struct {
 // the declared ones until they are reset, even after a deployment. The receiver needs no Flow.
 // Its queued deliveries become pending again, so workers refuse their old messages and log that.
 //
-// If the receiver shares its rate, the rate and the burst change for all receivers that share it.
+// If the receiver shares its rate, the rate and the burst change for all receivers that share it. A new rate then
+// keeps a burst that is smaller than the default one.
 func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action Action) (change LimitChange, err error) {
 	defer func() {
 		if err != nil {
@@ -53,6 +54,7 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 		return change, err
 	}
 	request.Receiver, setting.Receiver = state.Receiver, state.Receiver
+	setting = withSharedBurst(state, setting)
 	after := limitAfter(state, setting)
 	is := "is"
 	if action.DryRun {
@@ -65,7 +67,7 @@ func SetLimit(ctx context.Context, st store.Store, request LimitRequest, action 
 	}
 	setting.By = store.CleanText(action.By)
 	others := forOtherMembers(now, state, setting)
-	change.Text += sharedText(others, action.DryRun)
+	change.Text += sharedText(others, now.SharedWith(state), action.DryRun)
 	if request.Reset && after.Set == nil && len(others) == 0 {
 		change.Text = "nothing " + is + " reset, because no operator has set a value: " + change.Text
 		return change, nil

@@ -3,11 +3,25 @@ package ops
 import (
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/base/limit"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
+
+// withSharedBurst keeps a new rate from raising a burst that was chosen for a strict quota. Every member would get the
+// default burst, so even a lower rate could exceed the quota.
+func withSharedBurst(state *flow.State, setting flow.Setting) flow.Setting {
+	if state.Members == nil || setting.Rate == nil || *setting.Rate == 0 || setting.Burst != nil {
+		return setting
+	}
+	burst := read.LimitOf(state, setting.Scope, setting.Target).InForce.Burst
+	if burst > 0 && burst < (limit.Limit{Rate: *setting.Rate}).Size() {
+		setting.Burst = &burst
+	}
+	return setting
+}
 
 // forOtherMembers returns the settings that make the same change for the receivers that share the rate. Each keeps its
 // own concurrency.
@@ -34,14 +48,17 @@ func forOtherMembers(now *read.Overview, state *flow.State, setting flow.Setting
 	return settings
 }
 
-// sharedText continues the text of a change with the other receivers that it applies to.
-func sharedText(others []flow.Setting, dryRun bool) string {
-	if len(others) == 0 {
-		return ""
-	}
+// sharedText continues the text of a change with the other receivers that it applies to. It only names the current
+// members, although those that were removed get the setting too.
+func sharedText(others []flow.Setting, current []string, dryRun bool) string {
 	var names []string
 	for _, setting := range others {
-		names = append(names, stored.ShownName(setting.Receiver))
+		if name := stored.ShownName(setting.Receiver); slices.Contains(current, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
 	}
 	changes := "also changes"
 	if dryRun {

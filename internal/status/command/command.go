@@ -31,6 +31,7 @@ const (
 	Run           = "bridge run"
 	Worker        = "bridge worker"
 	Migrate       = "bridge migrate"
+	AllLimits     = "bridge limit"
 	RelayAll      = "bridge relay --all-lanes"
 	ShowByValue   = "bridge show --payload KEY=VALUE"
 	ShowPayload   = "bridge show event ID --show-payload"
@@ -195,7 +196,7 @@ func ScheduleKey(key string) string { return Schedules + " --key " + escape.Shel
 func ResumeSchedule(name string) string { return Schedules + " resume" + LastArgument(name) }
 
 // Limits lists the limits of a receiver.
-func Limits(receiver string) string { return "bridge limit" + LastArgument(receiver) }
+func Limits(receiver string) string { return AllLimits + LastArgument(receiver) }
 
 // LimitReceiver sets the concurrency of all deliveries of a receiver together.
 func LimitReceiver(receiver string, concurrency int) string {

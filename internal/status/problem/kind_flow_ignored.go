@@ -43,7 +43,7 @@ func sharingRemedy(fault read.SharingFault) Remedy {
 	}
 	return Remedy{
 		"Declare the same rates for all of them, or set the rate for one, which changes them all. To list the limits:",
-		command.Limits(""),
+		command.AllLimits,
 	}
 }
 
