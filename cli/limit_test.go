@@ -89,8 +89,11 @@ func TestANewSharedRateKeepsASmallBurst(t *testing.T) {
 - {key: update, event: b, exec: ['true'], flow: *crm}
 - {key: alone, event: c, exec: ['true'], flow: {limit: {rate: 80/s, burst: 5}}}
 `)
-		b.succeeds("limit", "update", "--rate", "40/s")
-		b.says(b.succeeds("limit", "import").out, "import all deliveries rate 40/s, burst 5 rate 80/s")
+		for _, rate := range []string{"40/s", "1/s", "none"} {
+			b.succeeds("limit", "update", "--rate", rate)
+			b.succeeds("limit", "update", "--rate", "40/s")
+			b.says(b.succeeds("limit", "import").out, "import all deliveries rate 40/s, burst 5 rate 80/s")
+		}
 		b.succeeds("limit", "alone", "--rate", "40/s")
 		b.says(b.succeeds("limit", "alone").out, "alone all deliveries rate 40/s rate 80/s")
 	})

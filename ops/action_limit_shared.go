@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/base/limit"
@@ -16,8 +17,9 @@ func withSharedBurst(state *flow.State, setting flow.Setting) flow.Setting {
 	if state.Members == nil || setting.Rate == nil || *setting.Rate == 0 || setting.Burst != nil {
 		return setting
 	}
-	burst := read.LimitOf(state, setting.Scope, setting.Target).InForce.Burst
-	if burst > 0 && burst < (limit.Limit{Rate: *setting.Rate}).Size() {
+	before := read.LimitOf(state, setting.Scope, setting.Target)
+	burst := cmp.Or(before.InForce.Burst, before.Declared.Burst) // an earlier, very low rate can have replaced it
+	if burst > 0 && burst <= (limit.Limit{Rate: *setting.Rate}).Size() {
 		setting.Burst = &burst
 	}
 	return setting

@@ -1684,7 +1684,7 @@ components:
                   description: FailingKey has been due for longest among those, and Error is its error.
                   type: string
               overdue:
-                  description: that no relay has tried, 30 seconds after their time
+                  description: that have no error, and haven't been tried 30 seconds after their time
                   type: integer
       ops.SchedulePause:
           type: object
