@@ -145,7 +145,7 @@ func TestASlowFunctionGetsThroughABacklog(t *testing.T) {
 		b.set(atSix, keys...)
 		b.start()
 		b.after(17*time.Second, reportsAt("01T06:00", keys)...)
-		if calls.Load() != 260 || most.Load() > 110 {
+		if calls.Load() != 260 || most.Load() > 100 {
 			b.Errorf("%d calls, and %d at a time", calls.Load(), most.Load())
 		}
 	})

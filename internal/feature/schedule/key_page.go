@@ -72,9 +72,11 @@ func (s *keyStep) fail(now time.Time, err error) {
 }
 
 func (p *keyPage) run(ctx context.Context, limit int) error {
-	_, ended := p.calls.open()
+	running, ended := p.calls.open()
 	ended = ended[:min(len(ended), limit)]
-	limit -= len(ended)
+	if limit -= len(ended); running > 0 {
+		limit = max(0, min(limit, maxRunning-running))
+	}
 	defer func() {
 		if p.broke != nil { // smaller pages will try the same rows
 			p.calls.keepResults(p.steps)
