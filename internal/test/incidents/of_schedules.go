@@ -33,9 +33,9 @@ func (s *Shop) startSchedule(offset time.Duration) {
 func (s *Shop) fireSchedules() { s.must(schedule.FireAt(s.t.Context(), s.program, quiet, s.now())) }
 
 // startKeys deploys a schedule with keys, and sets a key that is overdue by the present.
-func (s *Shop) startKeys(failure error) {
+func (s *Shop) startKeys() {
 	waybill.EveryKey(s.program.Info().Registry, s.Schedule, func(string, time.Time) (waybill.Event, error) {
-		return eventOf(s.Key), failure
+		return eventOf(s.Key), s.keyError
 	})
 	s.relay.Queue.KeyedSchedules = []string{s.Schedule}
 	s.at(-3 * time.Hour)
@@ -100,9 +100,14 @@ var _ = register([]Incident{{
 }, {
 	Kind: problem.ScheduleFailing, Cause: "a key", setups: ordinary,
 	begin: func(s *Shop) {
-		s.startKeys(errors.New("no such plan"))
+		s.keyError = errors.New("no such plan")
+		s.startKeys()
 		s.at(-2 * time.Hour)
 		_ = schedule.FireKeysAt(s.t.Context(), s.program, quiet, s.now()) // the row keeps the error
+	},
+	repair: func(s *Shop) {
+		s.keyError = nil
+		s.must(schedule.FireKeysAt(s.t.Context(), s.program, quiet, s.now()))
 	},
 	Advice: []Advice{{Command: "schedules --key", Shows: "no such plan"}},
 }, {

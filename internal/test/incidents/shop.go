@@ -48,6 +48,7 @@ type Shop struct {
 	held          []waybill.Message // the claims of runs that do not end
 	stock         bool              // the operator's program declares nothing
 	schedule      string            // the spec, if the shop declares a schedule
+	keyError      error             // of the function of a schedule with keys
 	delivered     atomic.Int64
 }
 
