@@ -131,8 +131,8 @@ func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) e
 			table.add(receiverCell(l.Receiver), subject, l.InForce, l.Declared, set)
 		}
 		table.print(out)
-		for _, sentence := range shared {
-			fmt.Fprintln(out, printable(sentence))
+		for _, rate := range shared {
+			fmt.Fprintln(out, printable(rate.String()))
 		}
 		for _, l := range limits {
 			if l.Pause != nil {

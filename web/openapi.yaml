@@ -1919,6 +1919,16 @@ components:
               text:
                   description: the reason, as one sentence
                   type: string
+      read.SharedRate:
+          type: object
+          required: [name, receivers]
+          properties:
+              name:
+                  type: string
+              receivers:
+                  type: array
+                  items:
+                      type: string
       sizing.Prediction:
           type: object
           required: [collapse_from_rows, converges, finish_seconds, stale_messages]
@@ -2926,11 +2936,10 @@ components:
               receiver:
                   description: if the limits are only those of one
                   type: string
-              shared:
-                  description: a sentence with the receivers of each shared rate
+              shared_rates:
                   type: array
                   items:
-                      type: string
+                      $ref: '#/components/schemas/read.SharedRate'
       web.receiverPage:
           type: object
           required: [at, busiest_keys, cancelled_last_hour, chart, declared, done_in_seconds, done_per_minute, errors, expired_last_hour, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, run_times, running, scheduled, state, times, waiting]

@@ -40,10 +40,10 @@ var (
 
 // limitList is the page with the limits of one receiver, or of all that have some.
 type limitList struct {
-	At       time.Time        `json:"at"`
-	Receiver string           `json:"receiver,omitempty"` // if the limits are only those of one
-	Limits   []ops.LimitState `json:"limits"`
-	Shared   []string         `json:"shared,omitempty"` // a sentence with the receivers of each shared rate
+	At       time.Time         `json:"at"`
+	Receiver string            `json:"receiver,omitempty"` // if the limits are only those of one
+	Limits   []ops.LimitState  `json:"limits"`
+	Shared   []read.SharedRate `json:"shared_rates,omitempty"`
 }
 
 func limits(r *request) (_ any, err error) {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/url"
 	"strings"
@@ -37,6 +38,16 @@ func TestLimitsPageSaysWhoSharesARate(t *testing.T) {
 			})
 		}
 		b.shows(b.get("rita", "limits?receiver=erp.update"), 200, "applies to erp.import and erp.update")
+		var got struct {
+			Rates []map[string]any `json:"shared_rates"`
+		}
+		if err := json.Unmarshal([]byte(b.get("rita", "api/limits").body), &got); err != nil {
+			t.Fatal(err)
+		}
+		want := []map[string]any{{"name": "erp", "receivers": []any{"erp.import", "erp.update"}}}
+		if diff := cmp.Diff(want, got.Rates); diff != "" {
+			t.Errorf("the API's shared rates (-want +got):\n%s", diff)
+		}
 		b.shows(b.get("oscar", "limit?receiver=erp.update&rate=1/m"), 200, "the rate would also change for erp.import")
 	})
 }

@@ -38,27 +38,42 @@ func linkMembers(states map[string]*flow.State) {
 	}
 }
 
-// SharedWith returns the names of the other receivers that share a receiver's rate. The rules of a receiver stay in the
+// SharedWith returns the names that operators read for the other receivers that share a receiver's rate.
+func (o *Overview) SharedWith(state *flow.State) []string {
+	return phrase.ShownNames(o.otherMembers(state))
+}
+
+// otherMembers returns the keys of the other receivers that share a receiver's rate. The rules of a receiver stay in the
 // store after it was removed from the code, so this leaves out those without a process, unless it has none either.
-func (o *Overview) SharedWith(state *flow.State) (names []string) {
+func (o *Overview) otherMembers(state *flow.State) (keys []string) {
 	current := o.Renames.Current(state.Receiver)
 	for _, m := range state.Members {
 		isGone := o.LaneOf(m.Receiver) == "" && o.LaneOf(current) != ""
 		if m.Receiver != current && o.Renames[m.Receiver] == "" && !isGone {
-			names = append(names, stored.ShownName(m.Receiver))
+			keys = append(keys, m.Receiver)
 		}
 	}
-	return names
+	return keys
 }
 
-// SharedRates returns a sentence with the members of each shared rate, or only of that of one receiver.
-func SharedRates(ctx context.Context, st store.Store, receiver string) ([]string, error) {
+// SharedRate is a rate with the receivers that share it.
+type SharedRate struct {
+	Name      string   `json:"name"`
+	Receivers []string `json:"receivers"`
+}
+
+func (r SharedRate) String() string {
+	return fmt.Sprintf("the shared rate %q applies to %s", r.Name, phrase.All(phrase.ShownNames(r.Receivers)))
+}
+
+// SharedRates returns all shared rates in the order of their names, or only that of one receiver.
+func SharedRates(ctx context.Context, st store.Store, receiver string) ([]SharedRate, error) {
 	now, err := OverviewOf(ctx, st)
 	if err != nil {
 		return nil, err
 	}
 	states, err := Flows(ctx, st, now)
-	var sentences []string
+	members := map[string][]string{}
 	for key, state := range states {
 		if state.Members == nil || (receiver != "" && key != now.Renames.Current(receiver)) {
 			continue
@@ -67,10 +82,14 @@ func SharedRates(ctx context.Context, st store.Store, receiver string) ([]string
 		if receiver == "" && !hasProcess(state) && slices.ContainsFunc(state.Members, hasProcess) {
 			continue
 		}
-		members := SortedSet(append(now.SharedWith(state), stored.ShownName(now.Renames.Current(key))))
-		sentences = append(sentences, fmt.Sprintf("the shared rate %q applies to %s", state.Rules.SharedRate, phrase.All(members)))
+		name := state.Rules.SharedRate
+		members[name] = slices.Concat(members[name], now.otherMembers(state), []string{now.Renames.Current(key)})
 	}
-	return SortedSet(sentences), err
+	var rates []SharedRate
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		rates = append(rates, SharedRate{Name: name, Receivers: SortedSet(members[name])})
+	}
+	return rates, err
 }
 
 // SharingFault is a reason why a shared rate doesn't work as it is declared.
