@@ -2124,6 +2124,11 @@ components:
           type: object
           required: [drain, size, stalled, waiting]
           properties:
+              awaiting_migration:
+                  description: AwaitingMigration are those of Receivers that don't run, because the tables are too old for their shared rate.
+                  type: array
+                  items:
+                      type: string
               built_in_lease:
                   description: BuiltInLease reports that some of the worker's receivers have a lease of 5 minutes because nobody has chosen one.
                   type: boolean
@@ -2937,6 +2942,7 @@ components:
                   description: if the limits are only those of one
                   type: string
               shared_rates:
+                  description: absent if no rate is shared
                   type: array
                   items:
                       $ref: '#/components/schemas/read.SharedRate'

@@ -43,7 +43,7 @@ type limitList struct {
 	At       time.Time         `json:"at"`
 	Receiver string            `json:"receiver,omitempty"` // if the limits are only those of one
 	Limits   []ops.LimitState  `json:"limits"`
-	Shared   []read.SharedRate `json:"shared_rates,omitempty"`
+	Shared   []read.SharedRate `json:"shared_rates,omitempty"` // absent if no rate is shared
 }
 
 func limits(r *request) (_ any, err error) {

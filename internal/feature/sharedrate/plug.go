@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -14,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/store"
 )
 
 // On tables of an older format, claims leave out the receivers that share a rate, and all others keep running. The
@@ -46,20 +48,30 @@ func awaitMigration(relay plug.Relay) plug.Service {
 	if db == nil || !slices.ContainsFunc(receivers, IsMember) {
 		return plug.Service{}
 	}
-	warn := func(ctx context.Context) {
-		if exists, err := db.Has(ctx, Table); !exists && err == nil {
+	var isTooOld atomic.Bool // the store also doesn't know the table while the database is unreachable
+	check := func(ctx context.Context) {
+		exists, err := db.Has(ctx, Table)
+		if err != nil { // the relay reports an outage itself
+			return
+		}
+		if wasTooOld := isTooOld.Swap(!exists); !exists && !wasTooOld {
 			relay.LaneLog().Error("receivers with a shared rate are waiting for a migration", "error", Check(db, receivers))
 		}
 	}
 	return plug.Service{
-		CreateDue: warn,
-		Run: relay.Housekeeping("sharing a rate", func(ctx context.Context, report func(error)) {
-			warn(ctx)
+		CreateDue: check,
+		Run: func(ctx context.Context) {
+			check(ctx)
 			for !db.Knows(Table) && clock.Sleep(ctx, checkEvery) {
-				if _, err := db.Has(ctx, Table); err == nil { // the relay reports an outage itself
-					report(Check(db, receivers))
+				check(ctx)
+			}
+		},
+		Describe: func(state *store.QueueState) {
+			for _, r := range receivers {
+				if IsMember(r) && isTooOld.Load() && !db.Knows(Table) {
+					state.AwaitingMigration = append(state.AwaitingMigration, r.Key)
 				}
 			}
-		}),
+		},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/sharedrate"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
@@ -34,11 +35,19 @@ func ignoredFlows(s *read.State) (found []Finding) {
 	return found
 }
 
+// awaitedMigrations finds the receivers that relays leave out until the tables can hold their shared rate.
+func awaitedMigrations(s *read.State, open []*read.Receiver) (found []Finding) {
+	for _, r := range read.Where(open, s.AwaitsMigration) {
+		found = append(found, causeOf(r, Finding{
+			Kind: FlowIgnored, What: fmt.Sprintf("%s doesn't run, because %v", r.Name, sharedrate.ErrOldTables),
+			Remedy: Remedy{"Migrate the tables. It then starts by itself:", command.Migrate},
+		}))
+	}
+	return found
+}
+
 func sharingRemedy(fault read.SharingFault) Remedy {
-	switch fault {
-	case read.NeedsMigration:
-		return Remedy{"Migrate the tables. The receiver then starts by itself:", command.Migrate}
-	case read.OldRelays:
+	if fault == read.OldRelays {
 		return Remedy{"Upgrade these relays, or split the quota until you have. To list the processes:", command.Processes}
 	}
 	return Remedy{

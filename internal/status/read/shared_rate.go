@@ -25,6 +25,13 @@ func needsMigration(ctx context.Context, st store.Store) (bool, error) {
 	return !exists, err
 }
 
+// AwaitsMigration reports whether the tables are too old for a receiver's shared rate, according to this program's
+// declaration or to a relay's. The rules can't tell, because relays only write them once the receiver runs.
+func (o *Overview) AwaitsMigration(r *Receiver) bool {
+	saysSo := func(relay store.Process) bool { return slices.Contains(relay.Queue.AwaitingMigration, r.Key) }
+	return (r.Flow != nil && r.Flow.NeedsMigration) || slices.ContainsFunc(o.RelaysOf(r.Key), saysSo)
+}
+
 // linkMembers sets flow.State.Members.
 func linkMembers(states map[string]*flow.State) {
 	byName := map[string][]*flow.State{}
@@ -97,20 +104,16 @@ type SharingFault int
 
 // The values of SharingFault.
 const (
-	NeedsMigration SharingFault = iota + 1
-	OldRelays
+	OldRelays SharingFault = iota + 1
 	DifferentRates
 )
 
 // FaultOfSharing returns what is wrong with a receiver's shared rate, or 0 and "". state can be nil.
 func (o *Overview) FaultOfSharing(state *flow.State) (SharingFault, string) {
-	if state == nil || state.Members == nil || o.Renames[state.Receiver] != "" {
+	if state == nil || state.Members == nil || state.NeedsMigration || o.Renames[state.Receiver] != "" {
 		return 0, ""
 	}
 	name, rate := stored.ShownName(state.Receiver), state.Rules.SharedRate
-	if state.NeedsMigration {
-		return NeedsMigration, fmt.Sprintf("%s doesn't run, because %v", name, sharedrate.ErrOldTables)
-	}
 	var old []string
 	for _, relay := range o.RelaysOf(state.Receiver) {
 		if !relay.Queue.SharedRate {

@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/planner/replay"
-	"github.com/waybill-go/waybill/internal/storage/housekeeping"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -206,8 +206,10 @@ func TestSharedRateWaitsForItsMigration(t *testing.T) {
 		if own := must(ops.Status(s.Context(), st, nil))(s).Problems; len(own) != 1 || own[0].Fix != "bridge migrate" {
 			t.Errorf("the program's own status has %+v", own)
 		}
-		time.Sleep(housekeeping.LastingAfter + 15*time.Second)
-		s.wantProblem("a doesn't run", "bridge migrate")
+		for _, wait := range []time.Duration{15 * time.Second, read.LateAfter + time.Minute} { // a tool lacks the declarations
+			time.Sleep(wait)
+			s.wantProblem("flow_ignored", "a doesn't run", "$ bridge migrate")
+		}
 		s.wantRuns("plain")
 
 		if db.Name == "mysql" {
