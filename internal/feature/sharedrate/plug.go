@@ -27,6 +27,11 @@ var Plug = plug.Feature{Tables: []string{Table}, Prune: prune, LaneService: awai
 // ErrOldTables means that the store needs a migration first.
 var ErrOldTables = errors.New("the tables are too old for a shared rate: run `bridge migrate`")
 
+// TooOldFor returns ErrOldTables with the name of a receiver that has to wait.
+func TooOldFor(receiver string) error {
+	return fmt.Errorf("%s doesn't run, because %w", stored.ShownName(receiver), ErrOldTables)
+}
+
 // IsMember reports whether a receiver declares a shared rate. It can be nil.
 func IsMember(r *waybill.Receiver) bool { return r != nil && r.Flow != nil && r.Flow.SharedRate != "" }
 
@@ -36,7 +41,7 @@ func IsDeclared(reg *waybill.Registry) bool { return slices.ContainsFunc(reg.Rec
 // Check returns ready.Busy if some of the receivers have to wait for a migration.
 func Check(db sqldb.Tables, receivers []*waybill.Receiver) error {
 	if i := slices.IndexFunc(receivers, IsMember); i >= 0 && !db.Knows(Table) {
-		return ready.Busy{Err: fmt.Errorf("%s doesn't run, because %w", stored.ShownName(receivers[i].Key), ErrOldTables)}
+		return ready.Busy{Err: TooOldFor(receivers[i].Key)}
 	}
 	return nil
 }

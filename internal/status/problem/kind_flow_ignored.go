@@ -20,6 +20,7 @@ var flowIgnoredKind = definition{
 		" a key. It also covers a shared rate whose receivers disagree, or whose relays or tables are too old.",
 	Reads:     keylessRuns,
 	Reporters: []reporter{ignoredFlows, keyless},
+	Effect:    StopsClaims,
 	Remedy: always("Deploy the same declaration to the programs that run relays. To list the processes:",
 		command.Processes),
 }
@@ -28,7 +29,7 @@ func ignoredFlows(s *read.State) (found []Finding) {
 	for _, r := range s.Receivers {
 		if text := s.IgnoredFlow(r.Key, r.Flow); text != "" {
 			found = append(found, about(r, Finding{Kind: FlowIgnored, What: text}))
-		} else if fault, text := s.FaultOfSharing(r.Flow); fault != 0 {
+		} else if fault, text := s.FaultOfSharing(r.Flow); fault != 0 && !s.AwaitsMigration(r) {
 			found = append(found, about(r, Finding{Kind: FlowIgnored, What: text, Remedy: sharingRemedy(fault)}))
 		}
 	}
@@ -39,7 +40,7 @@ func ignoredFlows(s *read.State) (found []Finding) {
 func awaitedMigrations(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, r := range read.Where(open, s.AwaitsMigration) {
 		found = append(found, causeOf(r, Finding{
-			Kind: FlowIgnored, What: fmt.Sprintf("%s doesn't run, because %v", r.Name, sharedrate.ErrOldTables),
+			Kind: FlowIgnored, What: sharedrate.TooOldFor(r.Key).Error(),
 			Remedy: Remedy{"Migrate the tables. It then starts by itself:", command.Migrate},
 		}))
 	}

@@ -104,16 +104,20 @@ type SharingFault int
 
 // The values of SharingFault.
 const (
-	OldRelays SharingFault = iota + 1
+	NeedsMigration SharingFault = iota + 1
+	OldRelays
 	DifferentRates
 )
 
 // FaultOfSharing returns what is wrong with a receiver's shared rate, or 0 and "". state can be nil.
 func (o *Overview) FaultOfSharing(state *flow.State) (SharingFault, string) {
-	if state == nil || state.Members == nil || state.NeedsMigration || o.Renames[state.Receiver] != "" {
+	if state == nil || state.Members == nil || o.Renames[state.Receiver] != "" {
 		return 0, ""
 	}
 	name, rate := stored.ShownName(state.Receiver), state.Rules.SharedRate
+	if state.NeedsMigration {
+		return NeedsMigration, sharedrate.TooOldFor(state.Receiver).Error()
+	}
 	var old []string
 	for _, relay := range o.RelaysOf(state.Receiver) {
 		if !relay.Queue.SharedRate {

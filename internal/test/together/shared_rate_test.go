@@ -210,6 +210,12 @@ func TestSharedRateWaitsForItsMigration(t *testing.T) {
 			time.Sleep(wait)
 			s.wantProblem("flow_ignored", "a doesn't run", "$ bridge migrate")
 		}
+		if a := must(ops.Status(s.Context(), s.tool, nil))(s).Receivers[0]; a.Key != "a" || a.State != "flow_ignored" {
+			t.Errorf("the state of %s is %q", a.Key, a.State)
+		}
+		if warning := must(ops.Limits(s.Context(), st, "a"))(s)[0].Warning; !strings.Contains(warning, "a doesn't run") {
+			t.Errorf("the limit's warning is %q", warning)
+		}
 		s.wantRuns("plain")
 
 		if db.Name == "mysql" {
