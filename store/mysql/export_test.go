@@ -1,6 +1,7 @@
 package mysql
 
 import (
+	"context"
 	"errors"
 	"testing"
 )
@@ -21,4 +22,9 @@ func (s *Store) OpenUntilRefused(t *testing.T) {
 		defer conn.Close()
 		s.OpenUntilRefused(t)
 	}
+}
+
+// LookUp calls try as a lookup that is safe to repeat.
+func (s *Store) LookUp(ctx context.Context, try func(context.Context) error) error {
+	return s.db.lookup(committed).step(ctx, func(s *step) error { return try(s.ctx) })
 }

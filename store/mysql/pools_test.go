@@ -3,6 +3,7 @@ package mysql_test
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -286,6 +287,26 @@ func TestASilentConnectionDelaysFireForASecond(t *testing.T) {
 			s.equal("the wait", time.Since(began), time.Second)
 		})
 	}
+}
+
+// If a try runs out of time just as the driver begins to write, the driver reports a bad connection instead.
+func TestALookupThatRunsOutOfTimeIsRepeatedWhateverItsError(t *testing.T) {
+	t.Parallel()
+	inShop(t, "mysql", func(s *shop) {
+		tries := 0
+		s.must(s.store.LookUp(s.ctx, func(ctx context.Context) error {
+			if tries++; tries > 1 {
+				return nil
+			}
+			<-ctx.Done()
+			return driver.ErrBadConn
+		}))
+		s.equal("tries", tries, 2)
+
+		err := s.store.LookUp(s.ctx, func(context.Context) error { tries++; return driver.ErrBadConn })
+		s.equal("an error that comes in time is returned", errors.Is(err, driver.ErrBadConn), true)
+		s.equal("tries", tries, 3)
+	})
 }
 
 func TestAReceiversTimeoutReplacesOnlyItsConnection(t *testing.T) {

@@ -73,8 +73,10 @@ func (d *database) repeatIfSilent(ctx context.Context, f func(*step) error) erro
 	try, cancel := firstTry(ctx)
 	for limit := 2 * silentAfter; ; limit *= 2 {
 		err := d.ownStep(try, f)
+		// The driver reports a bad connection instead of the deadline if that passes just as it begins to write.
+		isOutOfTime := errors.Is(err, context.DeadlineExceeded) || (err != nil && try.Err() != nil)
 		cancel()
-		if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
+		if ctx.Err() != nil || !isOutOfTime {
 			return err
 		}
 		try, cancel = context.WithTimeout(ctx, limit)
