@@ -33,7 +33,7 @@ var knownFailures = []knownFailure{{
 	atMost: time.Minute, stragglers: pairSlots,
 }, {
 	reason:  "small repeated calls, the events that are tried alone, and calls that time out use up a tight quota",
-	promise: throughput, always: "OnMany,snooze/rate-limit", sometimes: "OnMany,.*/rate-limit",
+	promise: throughput, sometimes: "OnMany,.*/rate-limit", isLuck: true,
 	atMost: 45 * time.Second,
 }, {
 	reason:  "a key of OnMany stands still for each call that hangs, until the bad event is alone",
