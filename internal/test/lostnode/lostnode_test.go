@@ -146,9 +146,14 @@ func (b *testBundle) checkRestarts(victim string, lost time.Time) {
 
 // knownFailures has the scenarios that miss their goal, and by how much they may do so. A worker without its database
 // keeps consuming from RabbitMQ, and holds each copy of a message that the relay sends until all its slots are full.
+// On Asynq it does the same, but only if it happens to fetch a copy before the healthy worker does.
 var knownFailures = map[string]time.Duration{
-	"advised/rabbitmq/silent":  75 * time.Second,
-	"advised/rabbitmq/refused": 75 * time.Second,
+	"advised/rabbitmq/silent":   75 * time.Second,
+	"advised/rabbitmq/refused":  75 * time.Second,
+	"advised/asynq/silent":      75 * time.Second,
+	"advised/asynq/refused":     75 * time.Second,
+	"advised-file/asynq/silent": 75 * time.Second,
+	"default/asynq/silent":      75 * time.Second,
 }
 
 // loseDatabase lets some runs finish during the outage. The others take longer than the advised lease.
