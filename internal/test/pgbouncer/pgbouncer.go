@@ -29,8 +29,14 @@ type Config struct {
 	More        []string // further lines of the configuration
 }
 
+// maxRestarts ends the restarts of a PgBouncer that can't run at all.
+const maxRestarts = 5
+
 // Start returns the URL that leads through PgBouncer, once that accepts connections.
-func (c Config) Start() (pooled string, stop func(), err error) {
+//
+// Debian's PgBouncer 1.18 can crash if a client gives up on a cancel request, as pgx does while the database is
+// unreachable. So Start restarts it, like a service manager, and stop returns the end of its log for each crash.
+func (c Config) Start() (pooled string, stop func() (crashes []string), err error) {
 	target, err := url.Parse(c.Postgres)
 	if err != nil || (target.Scheme != "postgres" && target.Scheme != "postgresql") || target.Port() == "" {
 		return "", nil, errors.New("PgBouncer needs the postgres:// URL of its server, with a port")
@@ -39,22 +45,54 @@ func (c Config) Start() (pooled string, stop func(), err error) {
 	if through.Host, err = loopback.Reserve(); err != nil {
 		return "", nil, err
 	}
-	cmd, err := c.command(target, through.Port())
+	start := func() (*process.Process, error) { return c.startAt(target, &through) }
+	p, err := start()
 	if err != nil {
 		return "", nil, err
 	}
+	stopped, result := make(chan struct{}), make(chan []string)
+	go func() { result <- supervise(p, start, stopped) }()
+	return through.String(), func() []string { close(stopped); return <-result }, nil
+}
+
+// supervise restarts p whenever it exits, and kills it when stopped is closed.
+func supervise(p *process.Process, start func() (*process.Process, error), stopped <-chan struct{}) (crashes []string) {
+	for {
+		select {
+		case <-stopped:
+			p.Kill()
+			return crashes
+		case <-p.Ended():
+		}
+		log := p.Log()
+		if crashes = append(crashes, log[max(0, len(log)-500):]); len(crashes) > maxRestarts {
+			return crashes
+		}
+		var err error
+		if p, err = start(); err != nil {
+			return append(crashes, err.Error())
+		}
+	}
+}
+
+// startAt runs PgBouncer at the address of through, and waits until it accepts connections.
+func (c Config) startAt(target, through *url.URL) (*process.Process, error) {
+	cmd, err := c.command(target, through.Port())
+	if err != nil {
+		return nil, err
+	}
 	p, err := process.Start(cmd)
 	if err != nil {
-		return "", nil, err
+		return nil, err
 	}
 	for began := time.Now(); time.Since(began) < 2*time.Minute && !p.Wait(20*time.Millisecond); {
 		if conn, err := net.Dial("tcp", through.Host); err == nil {
 			conn.Close()
-			return through.String(), p.Kill, nil
+			return p, nil
 		}
 	}
 	p.Kill()
-	return "", nil, fmt.Errorf("PgBouncer did not start: %s", p.Log())
+	return nil, fmt.Errorf("PgBouncer did not start: %s", p.Log())
 }
 
 // command writes the configuration, and returns the command that uses it.

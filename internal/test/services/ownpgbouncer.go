@@ -40,10 +40,16 @@ func ownPgBouncer(t testing.TB, postgresURL, mode string, connections int, setti
 	t.Helper()
 	bubble.Require(t)
 	config := pgbouncer.Config{Postgres: postgresURL, Mode: mode, Connections: connections, Dir: ownDir(t), More: settings}
-	var stop func()
+	var stop func() []string
 	var err error
 	bubble.Outside(t, func() { pooled, stop, err = config.Start() })
 	must(t, err)
-	t.Cleanup(func() { bubble.Outside(t, stop) })
+	t.Cleanup(func() {
+		var crashes []string
+		bubble.Outside(t, func() { crashes = stop() })
+		for _, log := range crashes {
+			t.Logf("PgBouncer crashed:\n%s", log)
+		}
+	})
 	return pooled
 }
