@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -134,7 +135,12 @@ func (d *deployment) route() (err error) {
 		if err != nil {
 			return err
 		}
-		d.env.OnEnd(func(context.Context) error { stop(); return nil })
+		d.env.OnEnd(func(context.Context) error {
+			if crashes := stop(); len(crashes) > 0 {
+				return fmt.Errorf("PgBouncer crashed during the measurement: %s", crashes[0])
+			}
+			return nil
+		})
 		d.database = withParameter(pooled, "default_query_exec_mode=cache_describe") // as the manual advises
 	}
 	for _, server := range []*string{&d.database, &d.Redis, &d.AMQP} {

@@ -29,7 +29,7 @@ type Config struct {
 	More        []string // further lines of the configuration
 }
 
-// maxRestarts ends the restarts of a PgBouncer that can't run at all.
+// maxRestarts limits how often a PgBouncer may crash. One that fails to start isn't tried again at all.
 const maxRestarts = 5
 
 // Start returns the URL that leads through PgBouncer, once that accepts connections.
