@@ -29,7 +29,7 @@ type Config struct {
 	More        []string // further lines of the configuration
 }
 
-// maxRestarts limits how often a PgBouncer may crash. One that fails to start isn't tried again at all.
+// maxRestarts is how many times PgBouncer is restarted after a crash. If a restart fails, there are no further attempts.
 const maxRestarts = 5
 
 // Start returns the URL that leads through PgBouncer, once that accepts connections.
