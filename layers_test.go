@@ -38,7 +38,7 @@ var layerRules = []layerRule{
 	},
 	{
 		reason: "the engine and the tools work with any store and queue",
-		packages: "@ @/store @/backend @/backend/local @/relay @/worker/... @/bridge @/batch @/schedule " +
+		packages: "@ @/store @/store/sqltx @/backend @/backend/local @/relay @/worker/... @/bridge @/batch @/schedule " +
 			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/feature/... @/internal/storage/port/...",
 		forbidden: adapters + " " + storeClients + " " + queueClients,
 	},

@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+
+	"github.com/waybill-go/waybill/internal/base/txchain"
 )
 
 // Tx is the caller's transaction. A pgx.Tx already is a Tx. For a transaction of database/sql, use [FromSQL].
@@ -15,17 +17,21 @@ type Tx interface {
 	Rollback(ctx context.Context) error
 }
 
-type txKey struct{}
-
 // WithTx returns a context that carries your transaction, so that you don't have to pass it through every function. The
 // Outboxes' EnqueueContext and PublishWithContext find it there, and your own code can call [TxFrom]:
 //
 //	store.Fire(ctx, waybill.TxFrom(ctx), event)
-func WithTx(ctx context.Context, tx Tx) context.Context { return context.WithValue(ctx, txKey{}, tx) }
+//
+// A connection pool ignores this transaction. To have your repositories use it, give them a postgres.DB or a sqltx.DB.
+func WithTx(ctx context.Context, tx Tx) context.Context { return &txchain.Link{Context: ctx, Tx: tx} }
 
 // TxFrom returns the transaction that [WithTx] added to the context, or nil. If you pass nil to Fire, you get an error.
 func TxFrom(ctx context.Context) Tx {
-	tx, _ := ctx.Value(txKey{}).(Tx)
+	link := txchain.Innermost(ctx)
+	if link == nil {
+		return nil
+	}
+	tx, _ := link.Tx.(Tx)
 	return tx
 }
 

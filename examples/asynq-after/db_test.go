@@ -32,7 +32,7 @@ func TestARollbackRemovesTheWriteAndTheTask(t *testing.T) {
 	store := must(postgres.Open(t.Context(), s.db, waybill.NewRegistry()))
 	outbox := must(waybillasynq.NewOutbox(store, must(asynq.ParseRedisURI(s.redis.URL)), asynq.Config{}))
 	defer outbox.Close()
-	db := DB{s.db}
+	db := postgres.NewDB(s.db)
 	shop := &shop{db, orderRepository{db}, outbox.TxOptional()}
 
 	const insert = "INSERT INTO orders (email) VALUES ('ann') RETURNING id"

@@ -42,7 +42,7 @@ func sendReceipt(ctx context.Context, task *asynq.Task) error {
 }
 
 type orderRepository struct {
-	db DB
+	db *postgres.DB
 }
 
 func (r orderRepository) add(ctx context.Context, email string) (order int64, err error) {
@@ -51,7 +51,7 @@ func (r orderRepository) add(ctx context.Context, email string) (order int64, er
 }
 
 type shop struct {
-	db     DB
+	db     *postgres.DB
 	orders orderRepository
 	tasks  waybillasynq.Client
 }
@@ -85,7 +85,7 @@ func main() {
 	go outbox.Run(ctx)
 	tasks := outbox.TxOptional()
 
-	db := DB{pool}
+	db := postgres.NewDB(pool)
 	go http.ListenAndServe(os.Getenv("LISTEN"), &shop{db, orderRepository{db}, tasks})
 
 	mux := asynq.NewServeMux()

@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
@@ -92,7 +93,7 @@ func (d *database) fire(
 	defer func() { span.End(err) }()
 	plans := make([]*waybill.Plan, len(events))
 	for i, event := range events {
-		if plans[i], err = span.Plan(waybill.WithTx(ctx, waybill.FromSQL(d.bound.tx)), d.registry, event); err != nil {
+		if plans[i], err = span.Plan(txchain.ForTargets(ctx, waybill.FromSQL(d.bound.tx)), d.registry, event); err != nil {
 			return nil, err
 		}
 		heartbeat.Fired(ctx, d.registry, plans[i])

@@ -9,6 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -92,7 +93,7 @@ func (d *database) LockKeys(ctx context.Context, events func(each func(event any
 	}
 	keys := map[store.Key]bool{}
 	err := events(func(event any) error {
-		plan, err := d.registry.Plan(waybill.WithTx(ctx, waybill.FromSQL(d.bound.tx)), event)
+		plan, err := d.registry.Plan(txchain.ForTargets(ctx, waybill.FromSQL(d.bound.tx)), event)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -83,7 +84,7 @@ func (t replayTables) findEvents(s *step, q replay.Query) ([]int64, error) {
 }
 
 func (t replayTables) Plan(ctx context.Context, event *waybill.Event) (*waybill.Plan, error) {
-	return t.replay.Registry.Plan(waybill.WithTx(ctx, waybill.FromSQL(t.bound.tx)), event)
+	return t.replay.Registry.Plan(txchain.ForTargets(ctx, waybill.FromSQL(t.bound.tx)), event)
 }
 
 const existingSQL = `

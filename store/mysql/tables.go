@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
@@ -15,7 +16,7 @@ func (d *database) Tables() sqldb.Tables { return d }
 
 func (d *database) TablesIn(ctx context.Context, tx waybill.Tx) (context.Context, sqldb.Tables, error) {
 	in := d.withTx(tx)
-	return waybill.WithTx(ctx, waybill.FromSQL(in.bound.tx)), in, in.bound.err
+	return txchain.ForTargets(ctx, waybill.FromSQL(in.bound.tx)), in, in.bound.err
 }
 
 func (d *database) Read(ctx context.Context, statements ...sqldb.Statement) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/join"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -74,6 +75,13 @@ func callersTx(tx waybill.Tx) (*sql.Tx, error) {
 }
 
 func (d *database) InTransaction() bool { return d.bound != nil }
+
+func (d *database) BoundTx() (waybill.Tx, port.Pool) {
+	if d.bound == nil {
+		return nil, nil
+	}
+	return waybill.FromSQL(d.bound.tx), join.SQLPool{DB: d.pools.steps}
+}
 
 func (d *database) HasOneWriter() bool { return false }
 

@@ -9,7 +9,8 @@
 //	_, err = store.Fire(ctx, tx, OrderPlaced{ID: 7}) // in your pgx.Tx
 //
 // If you use database/sql, GORM or bun, open the store with [NewFromURL], and wrap your transactions with
-// [waybill.FromSQL]. docs/postgres.md explains which permissions and how many connections you need.
+// [waybill.FromSQL]. If your repositories hold the pool, give them a [DB], which finds the transaction in the context.
+// docs/postgres.md explains which permissions and how many connections you need.
 //
 // # Plumbing
 //

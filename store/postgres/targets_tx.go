@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 )
 
 // withTargetsTx adds the transaction for targets functions. A relay calls them in a pgx.Tx, and Fire in the caller's
@@ -23,7 +24,7 @@ func withTargetsTx(ctx context.Context, handle any) context.Context {
 		handle = targetsTx{conn: conn}
 	}
 	tx, _ := handle.(waybill.Tx)
-	return waybill.WithTx(ctx, tx)
+	return txchain.ForTargets(ctx, tx)
 }
 
 // targetsTx is a transaction of database/sql with the methods of pgx.Tx that run one statement.
@@ -46,16 +47,19 @@ func (targetsTx) Prepare(context.Context, string, string) (*pgconn.StatementDesc
 	return nil, errOnlyQueries
 }
 
-func (targetsTx) SendBatch(context.Context, *pgx.Batch) pgx.BatchResults { return refusedBatch{} }
-
-type refusedBatch struct{ pgx.BatchResults } // nil, because pgx adds methods
-
-func (refusedBatch) Exec() (pgconn.CommandTag, error) { return pgconn.CommandTag{}, errOnlyQueries }
-func (refusedBatch) Query() (pgx.Rows, error) {
-	return &targetsRows{err: errOnlyQueries}, errOnlyQueries
+func (targetsTx) SendBatch(context.Context, *pgx.Batch) pgx.BatchResults {
+	return refusedBatch{err: errOnlyQueries}
 }
-func (refusedBatch) QueryRow() pgx.Row { return firstRow{&targetsRows{err: errOnlyQueries}} }
-func (refusedBatch) Close() error      { return errOnlyQueries }
+
+type refusedBatch struct {
+	pgx.BatchResults // nil, because pgx adds methods
+	err              error
+}
+
+func (b refusedBatch) Exec() (pgconn.CommandTag, error) { return pgconn.CommandTag{}, b.err }
+func (b refusedBatch) Query() (pgx.Rows, error)         { return &targetsRows{err: b.err}, b.err }
+func (b refusedBatch) QueryRow() pgx.Row                { return firstRow{&targetsRows{err: b.err}} }
+func (b refusedBatch) Close() error                     { return b.err }
 
 // SQLConn is the method of waybill.FromSQL.
 func (t targetsTx) SQLConn() any { return t.conn }
@@ -141,6 +145,9 @@ func (r *targetsRows) Close() {
 func (r *targetsRows) CommandTag() pgconn.CommandTag { return pgconn.CommandTag{} }
 
 func (r *targetsRows) FieldDescriptions() []pgconn.FieldDescription {
+	if r.rows == nil {
+		return nil
+	}
 	names, _ := r.rows.Columns()
 	return column(names, func(name string) pgconn.FieldDescription { return pgconn.FieldDescription{Name: name} })
 }
@@ -158,6 +165,9 @@ func (r *targetsRows) Values() ([]any, error) {
 }
 
 func (r *targetsRows) Scan(into ...any) error {
+	if r.rows == nil {
+		return r.err
+	}
 	into = slices.Clone(into)
 	for i, pointer := range into {
 		switch pointer := pointer.(type) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store/internal/rows"
@@ -18,7 +19,7 @@ func (d *database) Tables() sqldb.Tables { return d }
 
 func (d *database) TablesIn(ctx context.Context, tx waybill.Tx) (context.Context, sqldb.Tables, error) {
 	callers, err := callersTx(tx)
-	return waybill.WithTx(ctx, waybill.FromSQL(callers)), d.withTx(callers), err
+	return txchain.ForTargets(ctx, waybill.FromSQL(callers)), d.withTx(callers), err
 }
 
 func (d *database) CheckVisible(context.Context, ...string) error { return nil }

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/join"
 )
 
 // Transaction calls f with a new transaction, which holds the write lock until f returns.
@@ -30,6 +32,13 @@ func (d *database) Transaction(
 }
 
 func (d *database) InTransaction() bool { return d.bound != nil }
+
+func (d *database) BoundTx() (waybill.Tx, port.Pool) {
+	if d.bound == nil {
+		return nil, nil
+	}
+	return waybill.FromSQL(d.bound.tx), join.SQLPool{DB: d.pool}
+}
 
 func (d *database) HasOneWriter() bool { return true }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -152,7 +153,7 @@ func (tx *Tx) fire(ctx context.Context, failures []loaded, deadline time.Time) e
 }
 
 func (tx *Tx) appendPlan(ctx context.Context, plans []any, envelope waybill.Envelope) ([]any, error) {
-	ctx, span := tracing.Fire(waybill.WithTx(ctx, port.TxOf(tx.handle)), 1)
+	ctx, span := tracing.Fire(txchain.ForTargets(ctx, port.TxOf(tx.handle)), 1)
 	plan, err := span.Plan(ctx, tx.Store.Info().Registry, envelope)
 	span.End(err)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -233,7 +234,7 @@ var errUndo = errors.New("the rows were only planned")
 func (b *batch) plan(ctx context.Context, rows []validRow) (keys [][]key, planErr, err error) {
 	registry := b.in.Info().Registry
 	err = b.in.Transaction(ctx, "", func(ctx context.Context, _ any, _ store.Store) error {
-		ctx = waybill.WithTx(ctx, txOf(b.tx))
+		ctx = txchain.ForTargets(ctx, txOf(b.tx))
 		for _, r := range rows {
 			var own []key
 			if own, planErr = b.keysOf(ctx, registry, r); planErr != nil {

@@ -62,12 +62,17 @@ func StoreFrom[S any, D Driver](ctx context.Context, rebuild func(D) *S) *S {
 	if st := store.As[*S](ctx); st != nil {
 		return st
 	}
-	// A stub in a program's unit test can embed a nil store, and then its method Info panics.
-	defer panics.Catch(new(error))
-	if driver, ok := find[D](store.From(ctx)); ok {
+	if driver, ok := DriverFrom[D](ctx); ok {
 		return rebuild(driver)
 	}
 	return nil
+}
+
+// DriverFrom returns the Driver of the running receiver's store, if it is a D.
+func DriverFrom[D Driver](ctx context.Context) (driver D, isFound bool) {
+	// A stub in a program's unit test can embed a nil store, and then its method Info panics.
+	defer panics.Catch(new(error))
+	return find[D](store.From(ctx))
 }
 
 // IsWrapped reports whether the store is inside a type of the program, which can change the results of its calls.
@@ -145,6 +150,8 @@ func (foreign) TablesIn(ctx context.Context, _ waybill.Tx) (context.Context, sql
 }
 
 func (foreign) InTransaction() bool { return false }
+
+func (foreign) BoundTx() (waybill.Tx, Pool) { return nil, nil }
 
 func (foreign) HasOneWriter() bool { return false }
 

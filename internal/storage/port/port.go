@@ -31,6 +31,8 @@ type Driver interface {
 
 	// InTransaction reports whether the store works inside a transaction.
 	InTransaction() bool
+	// BoundTx returns that transaction, or nil, and a pool that leads to the same place.
+	BoundTx() (waybill.Tx, Pool)
 	// HasOneWriter reports whether a transaction of the store blocks all other writers of the database.
 	HasOneWriter() bool
 	// PoolFullSince returns since when each call has waited for a full pool, by the clock of this process. It is zero if

@@ -121,10 +121,35 @@ func TestEnqueueAndShutDown(t *testing.T) {
 	}
 }
 
-// The tests next to these files run them.
-func TestWrappersOfThePool(t *testing.T) {
+func confirmOrder(ctx context.Context, db *postgres.DB, st *postgres.Store, order OrderPlaced) error {
+	return db.InTx(ctx, func(ctx context.Context) error {
+		if _, err := db.Exec(ctx, "INSERT INTO orders (id) VALUES ($1)", order.ID); err != nil {
+			return err
+		}
+		_, err := st.Fire(ctx, waybill.TxFrom(ctx), order)
+		return err
+	})
+}
+
+func TestTheOrderAndItsEventCommitTogether(t *testing.T) {
 	t.Parallel()
-	checkExample(t, repository+"examples/asynq-after/db.go", "from-asynq.md", "### If your repositories hold the pool")
+	checkExample(t, "port_system_test.go", "firing.md", "## Keep the transaction in the context")
+	database := stores.Postgres(t)
+	database.Exec("CREATE TABLE orders (id bigint)")
+	db := postgres.NewDB(database.Pool)
+	declared := waybill.NewRegistry()
+	waybill.Declare[OrderPlaced](declared, "order.placed")
+	undeclared, err := postgres.Open(t.Context(), database.Pool, waybill.NewRegistry())
+	noError(t, err)
+	if confirmOrder(t.Context(), db, undeclared, OrderPlaced{ID: 1}) == nil {
+		t.Fatal("an event that isn't declared was accepted")
+	}
+	noError(t, confirmOrder(t.Context(), db, database.Open(declared).(*postgres.Store), OrderPlaced{ID: 2}))
+	var orders int
+	noError(t, db.QueryRow(t.Context(), "SELECT count(*) FROM orders").Scan(&orders))
+	if events := database.Count("event"); orders != 1 || events != 1 {
+		t.Errorf("got %d orders and %d events, want one of each", orders, events)
+	}
 }
 
 func TestOpenEitherDatabase(t *testing.T) {

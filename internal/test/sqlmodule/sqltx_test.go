@@ -1,6 +1,6 @@
 //go:build system || soak
 
-package repositories
+package sqlmodule_test
 
 import (
 	"cmp"
@@ -15,9 +15,10 @@ import (
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/sqlmodule/shop"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store/sqltx"
 )
 
-func TestARollbackRemovesTheWriteAndTheTask(t *testing.T) {
+func TestARollbackRemovesARepositorysWriteAndTheTask(t *testing.T) {
 	t.Parallel()
 	stores.EachOnWallClock(t, func(t *testing.T, database *stores.Database) {
 		database.Exec(`CREATE TABLE shop_order (id bigint, item text)`)
@@ -27,7 +28,7 @@ func TestARollbackRemovesTheWriteAndTheTask(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer outbox.Close()
-		db := DB{database.SQL()}
+		db := sqltx.NewDB(database.SQL())
 
 		const insert = `INSERT INTO shop_order (id, item) VALUES (1, 'lamp')`
 		exec := func(ctx context.Context) error {

@@ -1,0 +1,287 @@
+package join_test
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/base/panics"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/stores"
+)
+
+func TestInTxCommitsTheWriteWithTheEvent(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		b := newTenant()
+		fire := func(ctx context.Context) error {
+			_, err := b.store.Fire(ctx, waybill.TxFrom(ctx), booked{})
+			return err
+		}
+		expectRefused(t, b.inTx(t.Context(), thenFail(b.book, fire)))
+		func() {
+			defer panics.Catch(new(error))
+			b.inTx(t.Context(), thenFail(b.book, fire, func(context.Context) error { panic("oops") }))
+		}()
+		b.expectBookings(0)
+
+		noError(t, b.inTx(t.Context(), func(ctx context.Context) error { noError(t, b.book(ctx)); return fire(ctx) }))
+		b.expectBookings(1)
+		if events := b.database.Count("event"); events != 1 {
+			t.Errorf("got %d events, want 1", events)
+		}
+		noError(t, b.book(t.Context()))
+		b.expectBookings(2)
+	})
+}
+
+func TestAFailedNestedInTxOnlyUndoesItsOwnWrites(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		b := newTenant()
+		nested := func(ctx context.Context) error { return b.inTx(ctx, b.book) }
+		expectRefused(t, b.inTx(t.Context(), thenFail(nested)))
+		b.expectBookings(0)
+
+		noError(t, b.inTx(t.Context(), func(ctx context.Context) error {
+			short, cancel := context.WithCancel(ctx)
+			defer cancel()
+			expectRefused(t, b.inTx(short, thenFail(b.book, nested, func(context.Context) error { cancel(); return nil })))
+			return nested(ctx)
+		}))
+		b.expectBookings(1)
+	})
+}
+
+func TestUsesTheTransactionOfWithTx(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		b := newTenant()
+		tx, rollBack := b.begin()
+		ctx := waybill.WithTx(t.Context(), tx)
+		noError(t, b.book(ctx))
+		noError(t, b.inTx(ctx, b.book))
+		rollBack()
+		b.expectBookings(0)
+		if b.book(ctx) == nil {
+			t.Error("a write after the end of its transaction has succeeded")
+		}
+		noError(t, b.book(waybill.WithTx(ctx, nil)))
+		b.expectBookings(1)
+	})
+}
+
+func TestNeverUsesTheTransactionOfAnotherDatabase(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		outer, inner := newTenant(), newTenant()
+		expectRefused(t, outer.inTx(t.Context(), thenFail(inner.book, func(ctx context.Context) error {
+			return inner.inTx(ctx, func(ctx context.Context) error {
+				noError(t, outer.book(ctx)) // belongs to the outer transaction
+				return inner.book(ctx)
+			})
+		})))
+		outer.expectBookings(0)
+		inner.expectBookings(2)
+
+		tx, rollBack := outer.begin()
+		noError(t, inner.book(waybill.WithTx(t.Context(), tx)))
+		rollBack()
+		inner.expectBookings(3)
+
+		outer.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return inner.book(ctx) })
+		outer.expectBookings(0)
+		inner.expectBookings(5)
+	})
+}
+
+func TestAReceiversWriteHappensOnce(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		b := newTenant()
+		b.deliverAfterARetry(func(ctx context.Context, tx waybill.Tx) error {
+			if waybill.TxFrom(ctx) != nil {
+				t.Error("TxFrom finds the receiver's transaction, which would change what TxOptional does")
+			}
+			noError(t, b.book(ctx))
+			noError(t, b.book(waybill.WithTx(ctx, tx)))
+			return b.inTx(ctx, func(ctx context.Context) error {
+				noError(t, b.book(ctx))
+				_, err := b.store.Fire(ctx, waybill.TxFrom(ctx), waybill.Event{Name: "next", Payload: []byte("1")})
+				return err
+			})
+		})
+		b.expectBookings(3)
+		if events := b.database.Count("event WHERE name = 'next'"); events != 1 {
+			t.Errorf("the receiver has fired %d events, want 1", events)
+		}
+	})
+}
+
+func TestATargetsFunctionCanRead(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		b := newTenant()
+		var seen []int
+		b.targets = func(ctx context.Context) error {
+			n, err := b.count(ctx)
+			seen = append(seen, n)
+			return err
+		}
+		noError(t, b.inTx(t.Context(), func(ctx context.Context) error {
+			noError(t, b.book(ctx))
+			_, err := b.store.Fire(t.Context(), waybill.TxFrom(ctx), booked{})
+			return err
+		}))
+		_, err := b.store.FireAll(t.Context(), booked{}) // in a transaction of the store, as a relay does it
+		noError(t, err)
+		if len(seen) != 2 || seen[0] != 1 || seen[1] != 1 {
+			t.Errorf("the function saw %v bookings, want 1 in both calls", seen)
+		}
+	})
+}
+
+func TestUsesTheTransactionOfAnotherPoolOnTheSameDatabase(t *testing.T) {
+	t.Parallel()
+	check := func(b *testBundle, second wrapper) {
+		expectRefused(b.t, b.inTx(b.t.Context(), thenFail(second.book)))
+		tx, rollBack := b.begin()
+		noError(b.t, second.book(waybill.WithTx(b.t.Context(), tx)))
+		rollBack()
+		b.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return second.book(ctx) })
+		b.expectBookings(1)
+	}
+	bubble.Run(t, "pgx", func(t *testing.T) {
+		b := setupPgx(t)
+		check(b, wrapPgx(t, services.Pool(t, b.database.URL())))
+	})
+	bubble.Run(t, "mysql", func(t *testing.T) {
+		b := setup(t, stores.Kind{New: stores.MySQL}, func(db *stores.Database) wrapper { return wrapSQL(t, db.SQL()) })
+		check(b, wrapSQL(t, services.MySQLPool(t, b.database.URL())))
+	})
+}
+
+func TestTenantsWithTheirOwnSchemasStayApart(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupPgx(t)
+		b.database.Exec(`CREATE SCHEMA acme; CREATE TABLE acme.booking (id integer)`)
+		config := services.PoolConfig(t, b.database.URL())
+		config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+			_, err := conn.Exec(ctx, `SET search_path = acme`)
+			return err
+		}
+		pool, err := pgxpool.NewWithConfig(t.Context(), config)
+		noError(t, err)
+		t.Cleanup(pool.Close)
+		acme := wrapPgx(t, pool)
+
+		tx, rollBack := b.begin()
+		noError(t, acme.book(waybill.WithTx(t.Context(), tx)))
+		rollBack()
+		noError(t, b.inTx(t.Context(), acme.book))
+		b.expectReceiverFails("search_path", acme.book)
+		b.expectBookings(0)
+		if n, err := acme.count(t.Context()); n != 2 || err != nil {
+			t.Errorf("the tenant has %d bookings (%v), want 2", n, err)
+		}
+	})
+}
+
+func TestASavepointIsJudgedByItsSettings(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b, other := setupPgx(t), setupPgx(t)
+		tx, rollBack := b.begin()
+		savepoint, err := tx.(pgx.Tx).Begin(t.Context())
+		noError(t, err)
+		ctx := waybill.WithTx(t.Context(), savepoint)
+		noError(t, b.book(ctx))
+		noError(t, other.book(ctx))
+		_, asAnotherRole := services.PostgresRole(t, b.database.URL())
+		expectError(t, "settings differ", wrapPgx(t, services.Pool(t, asAnotherRole)).book(ctx))
+		rollBack()
+		b.expectBookings(0)
+		other.expectBookings(1)
+	})
+}
+
+func TestRefusesTheOtherDriversTransaction(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupPgx(t)
+		viaSQL := wrapSQL(t, b.database.SQL())
+		expectError(t, "needs a *sql.Tx", b.inTx(t.Context(), viaSQL.book))
+		expectError(t, "needs a pgx.Tx", viaSQL.inTx(t.Context(), b.book))
+		b.expectReceiverFails("needs a *sql.Tx", func(ctx context.Context) error { _, err := viaSQL.count(ctx); return err })
+		expectError(t, "needs a pgx.Tx", viaSQL.inTx(t.Context(), func(ctx context.Context) error {
+			_, err := b.count(ctx)
+			return err
+		}))
+		b.expectBookings(0)
+	})
+}
+
+func TestAFailedComparisonIsAnErrorAndIsRepeated(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, stores.Kind{New: stores.MySQL}, func(db *stores.Database) wrapper { return wrapSQL(t, db.SQL()) })
+		pool := services.MySQLPool(t, b.database.URL())
+		pool.SetMaxOpenConns(1)
+		taken, err := pool.Conn(t.Context())
+		noError(t, err)
+		second := wrapSQL(t, pool)
+		expectError(t, "free connection", b.inTx(t.Context(), second.book))
+		time.Sleep(time.Hour)
+		noError(t, taken.Close())
+		expectRefused(t, b.inTx(t.Context(), thenFail(second.book)))
+		b.expectBookings(0)
+	})
+}
+
+func expectError(t *testing.T, want string, err error) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an error with %q", err, want)
+	}
+}
+
+// deliverAfterARetry delivers an event to a receiver whose first attempt fails after it has called run.
+func (b *testBundle) deliverAfterARetry(run func(context.Context, waybill.Tx) error) {
+	b.t.Helper()
+	results := []error{errRefused, nil}
+	b.receive = func(ctx context.Context, tx waybill.Tx) error {
+		if err := run(ctx, tx); err != nil {
+			b.t.Errorf("in the receiver: %v", err)
+		}
+		result := results[0]
+		results = results[1:]
+		return result
+	}
+	_, err := b.store.FireAll(b.t.Context(), booked{})
+	noError(b.t, err)
+	b.deliver()
+	if unfinished := b.database.Count("delivery"); len(results) > 0 || unfinished > 0 {
+		b.t.Fatalf("%d attempts are missing, and %d deliveries are unfinished", len(results), unfinished)
+	}
+}
+
+func (b *testBundle) deliver() {
+	b.t.Helper()
+	ctx, stop := context.WithTimeout(b.t.Context(), 15*time.Second)
+	defer stop()
+	noError(b.t, bridge.Run(ctx, b.store, local.New(), bridge.Options{Slots: 2, Logger: slog.New(slog.DiscardHandler)}))
+}
+
+func (b *testBundle) expectReceiverFails(want string, run func(context.Context) error) {
+	b.t.Helper()
+	var got error
+	b.receive = func(ctx context.Context, _ waybill.Tx) error { got = run(ctx); return nil }
+	_, err := b.store.FireAll(b.t.Context(), booked{})
+	noError(b.t, err)
+	b.deliver()
+	expectError(b.t, want, got)
+}

@@ -1,0 +1,59 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/txchain"
+)
+
+// With is waybill.WithTx for a transaction on the wrapper's database.
+func (f *Finder) With(ctx context.Context, tx waybill.Tx) context.Context {
+	return &txchain.Link{Context: ctx, Tx: tx, Pool: f.Pool}
+}
+
+const undoTimeout = 10 * time.Second
+
+// Nest is InTx inside the transaction tx, in which exec runs a statement. Without the savepoint, a caller that handles
+// the error of run would commit half of its writes.
+func (f *Finder) Nest(
+	ctx context.Context, tx waybill.Tx, exec func(context.Context, string) error, run func(context.Context) error,
+) (err error) {
+	savepoint := fmt.Sprint("SAVEPOINT waybill_nested_", depth(ctx)) // MySQL would replace an outer one of the same name
+	if err := exec(ctx, savepoint); err != nil {
+		return fmt.Errorf("begin a nested transaction: %w", err)
+	}
+	isReleased := false
+	defer func() { // even after a panic
+		if isReleased {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+		defer cancel()
+		undoErr := exec(ctx, "ROLLBACK TO "+savepoint)
+		if undoErr == nil {
+			undoErr = exec(ctx, "RELEASE "+savepoint)
+		}
+		if undoErr != nil {
+			err = errors.Join(err, fmt.Errorf("roll back a nested transaction: %w", undoErr))
+		}
+	}()
+	if err := run(f.With(ctx, tx)); err != nil {
+		return err
+	}
+	if err := exec(ctx, "RELEASE "+savepoint); err != nil {
+		return fmt.Errorf("end a nested transaction: %w", err)
+	}
+	isReleased = true
+	return nil
+}
+
+func depth(ctx context.Context) (links int) {
+	for link := txchain.Innermost(ctx); link != nil; link = link.Outer() {
+		links++
+	}
+	return links
+}

@@ -1,0 +1,77 @@
+package join
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/store/internal/rows"
+)
+
+// PostgresPlaceSQL returns the fields of a port.Place. Two servers practically never start in the same microsecond.
+const PostgresPlaceSQL = `SELECT current_database()::text, extract(epoch FROM pg_postmaster_start_time())::text,
+       current_schemas(false)::text`
+
+const mysqlPlaceSQL = `SELECT COALESCE(DATABASE(), ''), CONCAT_WS(' ', @@hostname, @@port, @@server_id), ''`
+
+// SQLPool is the port.Pool for a pool of database/sql.
+type SQLPool struct{ DB *sql.DB }
+
+func (p SQLPool) Locate(ctx context.Context) (place port.Place, err error) {
+	// A pool for SQLite often has a single connection, so it can't be asked. A program should only have one for each file.
+	if strings.Contains(strings.ToLower(fmt.Sprintf("%T", p.DB.Driver())), "sqlite") {
+		return port.Place{Database: fmt.Sprintf("SQLite pool %p", p.DB)}, nil
+	}
+	tx, err := p.DB.BeginTx(ctx, nil) // a proxy could send a plain query to a replica
+	if err != nil {
+		return place, err
+	}
+	defer tx.Rollback()
+	var version string
+	if err := tx.QueryRowContext(ctx, `SELECT version()`).Scan(&version); err != nil {
+		return place, err
+	}
+	query := mysqlPlaceSQL
+	if strings.HasPrefix(version, "PostgreSQL") {
+		query = PostgresPlaceSQL
+	}
+	err = tx.QueryRowContext(ctx, query).Scan(&place.Database, &place.Server, &place.SearchPath)
+	return place, err
+}
+
+// isOfSQL reports whether tx is from waybill.FromSQL.
+func isOfSQL(tx waybill.Tx) bool {
+	_, wraps := tx.(interface{ SQLConn() any })
+	return wraps
+}
+
+// SQLTx returns the *sql.Tx that waybill.FromSQL was given.
+func SQLTx(tx waybill.Tx) (*sql.Tx, error) { return rows.SQLTx(tx, "database/sql") }
+
+func poolOfSQL(tx *sql.Tx) (port.Pool, error) {
+	db := Field[sql.DB](tx)
+	if db == nil {
+		return nil, errors.New("the *sql.Tx doesn't show which pool it is from: begin it with InTx")
+	}
+	return SQLPool{db}, nil
+}
+
+// Field returns the field of type *T in a struct, or nil. The drivers' transactions know their pools, but don't have a
+// method that returns them.
+func Field[T, S any](from *S) *T {
+	if from == nil {
+		return nil
+	}
+	value := reflect.ValueOf(from).Elem()
+	for i := range value.NumField() {
+		if value.Field(i).Type() == reflect.TypeFor[*T]() {
+			return (*T)(value.Field(i).UnsafePointer()) // Interface would panic for an unexported field
+		}
+	}
+	return nil
+}
