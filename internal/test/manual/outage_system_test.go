@@ -3,10 +3,6 @@
 package manual_test
 
 import (
-	"bytes"
-	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -15,31 +11,16 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/waybilltest"
+	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
-func declareCRM(reg *waybill.Registry, baseURL string) {
-	client := &http.Client{Timeout: 10 * time.Second}
-	waybill.On(reg, "crm.sync", func(ctx context.Context, order OrderPlaced) error {
-		url := fmt.Sprintf("%s/orders/%d", baseURL, order.ID)
-		payload := waybill.DeliveryFrom(ctx).Event.Payload
-		request, err := http.NewRequestWithContext(ctx, http.MethodPut, url, bytes.NewReader(payload))
-		if err != nil {
-			return err
-		}
-		response, err := client.Do(request)
-		if err != nil {
-			return waybill.Unavailable(err) // the CRM didn't respond at all
-		}
-		defer response.Body.Close()
-		switch response.StatusCode {
-		case http.StatusOK, http.StatusCreated, http.StatusNoContent:
-			return nil
-		case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-			return waybill.Unavailable(errors.New(response.Status))
-		default:
-			return errors.New(response.Status) // this order may be at fault, so use up an attempt
-		}
-	})
+func declareCRM(reg *waybill.Registry, url string) error {
+	run, err := httpreceiver.New(httpreceiver.Config{URL: url, Timeout: 10 * time.Second, WaitWhileDown: true})
+	if err != nil {
+		return err
+	}
+	reg.Add(waybill.Receiver{Key: "crm.sync", Event: "order.placed", Run: run})
+	return nil
 }
 
 func TestWaitOutAnOutage(t *testing.T) {
@@ -68,7 +49,7 @@ func TestWaitOutAnOutage(t *testing.T) {
 			t.Cleanup(crm.Close)
 			reg := waybill.NewRegistry()
 			waybill.Declare[OrderPlaced](reg, "order.placed")
-			declareCRM(reg, crm.URL)
+			noError(t, declareCRM(reg, crm.URL))
 			st := waybilltest.SQLite(t, reg)
 			if _, err := st.FireNow(t.Context(), OrderPlaced{ID: 1}); err != nil {
 				t.Fatal(err)
@@ -93,5 +74,38 @@ func TestWaitOutAnOutage(t *testing.T) {
 				t.Errorf("the runs were %+v, want %+v", got, c.want)
 			}
 		})
+	}
+}
+
+// During maintenance, the CRM's load balancer redirects every request to a page that answers 200.
+func TestCRMGetsEveryOrderAfterRedirects(t *testing.T) {
+	t.Parallel()
+	for _, redirect := range []int{301, 302, 303, 307, 308} {
+		var isBack atomic.Bool
+		var orders atomic.Int64
+		crm := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == "/maintenance":
+			case isBack.Load():
+				orders.Add(1)
+			default:
+				http.Redirect(w, r, "/maintenance", redirect)
+			}
+		}))
+		t.Cleanup(crm.Close)
+		reg := waybill.NewRegistry()
+		waybill.Declare[OrderPlaced](reg, "order.placed")
+		noError(t, declareCRM(reg, crm.URL))
+		st := waybilltest.SQLite(t, reg)
+		_, err := st.FireAll(t.Context(), OrderPlaced{ID: 1}, OrderPlaced{ID: 2})
+		noError(t, err)
+
+		waybilltest.Deliver(t, st)
+		isBack.Store(true)
+		waybilltest.Advance(t, st, time.Minute)
+		waybilltest.Deliver(t, st)
+		if got := orders.Load(); got != 2 {
+			t.Errorf("after the status %d, the CRM got %d of 2 orders", redirect, got)
+		}
 	}
 }

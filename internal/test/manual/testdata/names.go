@@ -68,6 +68,7 @@ import (
 	"github.com/waybill-go/waybill/waybilltest/asynqtest"
 	"github.com/waybill-go/waybill/web"
 	"github.com/waybill-go/waybill/worker"
+	"github.com/waybill-go/waybill/worker/httpreceiver"
 	"github.com/waybill-go/waybill/worker/webhooks"
 )
 
@@ -100,13 +101,14 @@ var (
 	jobs interface {
 		InsertTx(context.Context, pgx.Tx, any, any) (any, error)
 	}
-	outbox *waybillasynq.Outbox
-	client *asynq.Client
-	task   *asynq.Task
-	mux    *http.ServeMux
+	outbox    *waybillasynq.Outbox
+	inspector *waybillasynq.Inspector
+	client    *asynq.Client
+	task      *asynq.Task
+	mux       *http.ServeMux
 )
 
-func currentUser(*http.Request) (name string, loggedIn bool)
+func currentAdmin(*http.Request) (name string, isAdmin bool)
 func handleReceipt(context.Context, *asynq.Task) error
 func sendReceipt(context.Context, OrderPlaced) error
 func sendCode(context.Context, OrderPlaced) error
