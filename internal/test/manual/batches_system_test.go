@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -41,7 +42,9 @@ func addAlbum(ctx context.Context, st *postgres.Store, tx pgx.Tx, album int64, p
 	return err
 }
 
-func declareAlbums(reg *waybill.Registry, resize func(context.Context, PhotoAdded) error, publish func(int64, []string)) {
+type publishFunc = func(ctx context.Context, album int64, missing []string) error
+
+func declareAlbums(reg *waybill.Registry, resize func(context.Context, PhotoAdded) error, publish publishFunc) {
 	waybill.Declare[PhotoAdded](reg, "photo.added")
 	waybill.Declare[AlbumResized](reg, "album.resized")
 	waybill.On(reg, "photo.resize", resize, waybill.Options{Lane: "photos"})
@@ -58,8 +61,7 @@ func declareAlbums(reg *waybill.Registry, resize func(context.Context, PhotoAdde
 			}
 			missing = append(missing, fmt.Sprintf("photo %d: %s", added.Photo, failure.Error))
 		}
-		publish(resized.Album, missing)
-		return nil
+		return publish(ctx, resized.Album, missing)
 	})
 }
 
@@ -96,13 +98,13 @@ func openFolder(ctx context.Context, tx pgx.Tx, folder FolderDue) error {
 type PageDue struct{ After int64 }
 type ReindexDue struct{ Product int64 }
 
-func declarePages(reg *waybill.Registry, productsAfter func(id int64) []int64) {
+func declarePages(reg *waybill.Registry, productsAfter func(context.Context, pgx.Tx, int64) ([]int64, error)) {
 	waybill.Declare[PageDue](reg, "index.page")
 	waybill.Declare[ReindexDue](reg, "index.product")
 	waybill.OnTx(reg, "index.fill", func(ctx context.Context, tx pgx.Tx, page PageDue) error {
-		products := productsAfter(page.After)
-		if len(products) == 0 {
-			return nil
+		products, err := productsAfter(ctx, tx, page.After)
+		if err != nil || len(products) == 0 {
+			return err
 		}
 		events := []any{PageDue{After: products[len(products)-1]}}
 		for _, product := range products {
@@ -121,7 +123,10 @@ func testAlbum(t *testing.T, pool *pgxpool.Pool) {
 	var missing []string
 	reg := waybill.NewRegistry()
 	reject := func(context.Context, PhotoAdded) error { return waybill.Permanent(errors.New("not an image")) }
-	declareAlbums(reg, reject, func(_ int64, photos []string) { missing = photos })
+	declareAlbums(reg, reject, func(_ context.Context, _ int64, photos []string) error {
+		missing = photos
+		return nil
+	})
 	st, tx := waybilltest.Postgres(t, pool, reg)
 
 	if err := addAlbum(t.Context(), st, tx, 1, 7); err != nil {
@@ -132,6 +137,8 @@ func testAlbum(t *testing.T, pool *pgxpool.Pool) {
 		t.Errorf("the album was published without %q", missing)
 	}
 }
+
+var productPages = map[int64][]int64{0: {11, 12}, 12: {13}}
 
 func TestBatchesPage(t *testing.T) {
 	t.Parallel()
@@ -147,7 +154,7 @@ func TestBatchesPage(t *testing.T) {
 	var steps []string
 	note := func(step any) error { steps = append(steps, fmt.Sprint(step)); return nil }
 	reg := waybill.NewRegistry()
-	declarePages(reg, func(after int64) []int64 { return map[int64][]int64{0: {11, 12}, 12: {13}}[after] })
+	declarePages(reg, func(_ context.Context, _ pgx.Tx, after int64) ([]int64, error) { return productPages[after], nil })
 	waybill.Declare[FolderDue](reg, "folder.due")
 	waybill.Declare[FileDue](reg, "file.due")
 	waybill.Declare[FolderCopied](reg, "folder.copied")
@@ -170,6 +177,48 @@ func TestBatchesPage(t *testing.T) {
 		steps = append(steps, fmt.Sprintf("%d/%d", done, total))
 	}
 	if got, want := strings.Join(steps, " "), "11 12 13 done 6/6 a b zip done 2/2"; got != want {
+		t.Errorf("the steps were %q, want %q", got, want)
+	}
+}
+
+func TestAlbumIsPublishedAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	var ran runs
+	reg := waybill.NewRegistry()
+	resize := func(context.Context, PhotoAdded) error { return nil }
+	declareAlbums(reg, resize, func(context.Context, int64, []string) error { return ran.add("publish") })
+	st, tx := waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)
+	noError(t, addAlbum(t.Context(), st, tx, 1, 7, 8))
+	ran.deliver(t, st, "publish later publish")
+}
+
+func TestLargeBatchWaitsForAPageThatCannotBeRead(t *testing.T) {
+	t.Parallel()
+	var steps []string
+	note := func(step any) error { steps = append(steps, fmt.Sprint(step)); return nil }
+	outage := errors.New("the catalogue is down")
+	reg := waybill.NewRegistry()
+	declarePages(reg, func(_ context.Context, _ pgx.Tx, after int64) ([]int64, error) {
+		if after > 0 && outage != nil {
+			return nil, outage
+		}
+		return productPages[after], nil
+	})
+	waybill.Declare[batch.Result](reg, "done")
+	waybill.On(reg, "index.update", func(_ context.Context, due ReindexDue) error { return note(due.Product) })
+	waybill.On(reg, "report", func(context.Context, batch.Result) error { return note("done") })
+	st, tx := waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)
+	first, err := st.Fire(t.Context(), tx, PageDue{})
+	noError(t, err)
+	options := batch.Options{WaitForFailed: true, Receivers: batch.Only("index.fill", "index.update")}
+	_, err = batch.Start(t.Context(), st, tx, waybill.Event{Name: "done"}, []int64{first}, options)
+	noError(t, err)
+
+	waybilltest.Deliver(t, st)
+	outage = nil
+	waybilltest.Advance(t, st, time.Minute)
+	waybilltest.Deliver(t, st)
+	if got, want := strings.Join(steps, " "), "11 12 13 done"; got != want {
 		t.Errorf("the steps were %q, want %q", got, want)
 	}
 }
