@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/schedule"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -62,14 +63,16 @@ func moveSchedules(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, 
 	return failed
 }
 
-func mailReport(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, due ReportDue) error {
+// mailReport follows the page's advice for a customer who is gone.
+func mailReport(ctx context.Context, pool *pgxpool.Pool, due ReportDue, sent *[]time.Time) error {
 	err := pool.QueryRow(ctx, `SELECT FROM settings WHERE customer = $1`, due.Customer).Scan()
 	if errors.Is(err, pgx.ErrNoRows) {
-		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return schedule.Delete(ctx, st, tx, "report", due.Customer) })
-	} else if err != nil {
-		return err
+		return nil
 	}
-	return sendReport(ctx, due.At)
+	if err == nil {
+		*sent = append(*sent, due.At)
+	}
+	return err
 }
 
 func declareDigests(reg *waybill.Registry, outbox *waybillasynq.Outbox) {
@@ -82,16 +85,9 @@ func saveDigestTime(ctx context.Context, st *postgres.Store, tx pgx.Tx, user, cr
 	return schedule.Set(ctx, st, tx, "digest", user, cronspec)
 }
 
-var reportsSent []time.Time
-
-func sendReport(_ context.Context, at time.Time) error {
-	reportsSent = append(reportsSent, at)
-	return nil
-}
-
 func TestExamplesOfCustomerSchedules(t *testing.T) {
 	t.Parallel()
-	for _, heading := range []string{"# A schedule", "## Move existing", "## End the schedule"} {
+	for _, heading := range []string{"# A schedule", "## Move existing"} {
 		checkExample(t, "customer_schedules_system_test.go", "customer-schedules.md", heading)
 	}
 	must := func(err error) {
@@ -102,11 +98,11 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 	}
 	ctx, pool, reg := t.Context(), services.Pool(t, services.Postgres(t)), waybill.NewRegistry()
 	declareReports(reg)
-	var st *postgres.Store
-	waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, st, pool, due) })
+	var reportsSent []time.Time
+	waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, pool, due, &reportsSent) })
 	_, err := postgres.Migrate(ctx, pool)
 	must(err)
-	st, err = postgres.Open(ctx, pool, reg)
+	st, err := postgres.Open(ctx, pool, reg)
 	must(err)
 	waybilltest.Use(t, st)
 	_, err = pool.Exec(ctx, `CREATE TABLE settings (customer, cron, zone) AS VALUES ('acme', '0 6 * * *', 'Asia/Tokyo'),
@@ -121,16 +117,48 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 	_, err = pool.Exec(ctx, `DELETE FROM settings WHERE customer = 'gone'`)
 	must(err)
 
-	reportsSent = nil
-	for _, want := range []int{2, 1} {
+	for range 2 {
 		waybilltest.Advance(t, st, 24*time.Hour)
-		if got := waybilltest.Deliver(t, st); got != (waybilltest.Delivered{Succeeded: want}) {
-			t.Errorf("delivered %+v, want %d", got, want)
+		if got := waybilltest.Deliver(t, st); got != (waybilltest.Delivered{Succeeded: 2}) {
+			t.Errorf("delivered %+v, want 2", got)
 		}
 	}
 	if len(reportsSent) != 2 || reportsSent[0].Hour() != 21 {
 		t.Errorf("sent reports for %v, want two for 06:00 in Tokyo", reportsSent)
 	}
+}
+
+// The customer is gone, and their report runs while the transaction of their new signup is still open.
+func TestCustomerWhoSignsUpAgainGetsReports(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry()
+		declareReports(reg)
+		var sent []time.Time
+		waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, pool, due, &sent) })
+		st, err := postgres.Open(ctx, pool, reg)
+		noError(t, err)
+		waybilltest.Use(t, st)
+		_, err = pool.Exec(ctx, `CREATE TABLE settings (customer text)`)
+		noError(t, err)
+		noError(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return saveSettings(ctx, st, tx, "acme", "0 6 * * *", "UTC") }))
+		_, err = st.FireNow(ctx, ReportDue{Customer: "acme"})
+		noError(t, err)
+
+		signup, err := pool.Begin(ctx)
+		noError(t, err)
+		_, err = signup.Exec(ctx, `INSERT INTO settings VALUES ('acme')`)
+		noError(t, errors.Join(err, saveSettings(ctx, st, signup, "acme", "0 9 * * *", "UTC")))
+		committed := make(chan error, 1)
+		time.AfterFunc(time.Second, func() { committed <- signup.Commit(ctx) })
+		waybilltest.Deliver(t, st)
+		noError(t, <-committed)
+
+		waybilltest.Advance(t, st, 24*time.Hour)
+		if waybilltest.Deliver(t, st); len(sent) != 1 || sent[0].Hour() != 9 {
+			t.Errorf("sent reports for %v, want one for 09:00", sent)
+		}
+	})
 }
 
 func TestExampleOfAPeriodicTaskManager(t *testing.T) {
