@@ -43,7 +43,7 @@ func declareLedger(reg *waybill.Registry, post func(context.Context, AccountEven
 func declareSync(reg *waybill.Registry, sync func(context.Context, OrderPlaced) error) {
 	waybill.On(reg, "crm.sync", sync, waybill.Options{Flow: &waybill.Flow{
 		Key:    waybill.KeyOf(func(order OrderPlaced) string { return fmt.Sprint(order.ID) }),
-		Limit:  waybill.Limit{Concurrency: 20, Rate: 100},
+		Limit:  waybill.Limit{Concurrency: 20, Rate: 90, Burst: 5},
 		PerKey: waybill.Limit{Rate: 5, Per: time.Minute, Burst: 2},
 	}})
 }

@@ -1,0 +1,96 @@
+//go:build system || soak
+
+package manual_test
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/stores"
+)
+
+func quotaExample(reg *waybill.Registry, syncToCRM func(context.Context, OrderPlaced) error) {
+	limit := waybill.Limit{Rate: 90, Burst: 5}
+	waybill.On(reg, "crm.sync", syncToCRM, waybill.Options{Flow: &waybill.Flow{Limit: limit}})
+}
+
+func shareQuota(reg *waybill.Registry, importOrder, updateOrder func(context.Context, OrderPlaced) error) {
+	crm := &waybill.Flow{SharedRate: "crm", Limit: waybill.Limit{Rate: 80, Burst: 5}}
+	waybill.On(reg, "crm.import", importOrder, waybill.Options{Lane: "bulk", Flow: crm})
+	waybill.On(reg, "crm.update", updateOrder, waybill.Options{Flow: crm})
+}
+
+// countingCRM notes the time of each request.
+type countingCRM struct {
+	mu    sync.Mutex
+	calls []time.Time
+}
+
+func (c *countingCRM) call(context.Context, OrderPlaced) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls = append(c.calls, time.Now())
+	return nil
+}
+
+// peak returns the most requests in any one second.
+func (c *countingCRM) peak() (most int) {
+	first := 0
+	for last, at := range c.calls {
+		for at.Sub(c.calls[first]) >= time.Second {
+			first++
+		}
+		most = max(most, last-first+1)
+	}
+	return most
+}
+
+// Two processes work through a backlog, with a deploy in the middle.
+func TestExamplesKeepTheQuota(t *testing.T) {
+	t.Parallel()
+	const page, quota, requests = "concurrency-and-rates.md", 100, 400
+	checkExample(t, "quota_system_test.go", page, "")
+	checkExample(t, "quota_system_test.go", page, "## Share one quota")
+	for name, declare := range map[string]func(*waybill.Registry, *countingCRM) (receivers int){
+		"one receiver": func(reg *waybill.Registry, crm *countingCRM) int { quotaExample(reg, crm.call); return 1 },
+		"with keys":    func(reg *waybill.Registry, crm *countingCRM) int { declareSync(reg, crm.call); return 1 },
+		"shared":       func(reg *waybill.Registry, crm *countingCRM) int { shareQuota(reg, crm.call, crm.call); return 2 },
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			var crm countingCRM
+			reg := waybill.NewRegistry()
+			waybill.Declare[OrderPlaced](reg, "order.placed")
+			var orders []any
+			for id := range requests / declare(reg, &crm) {
+				orders = append(orders, OrderPlaced{ID: int64(id)})
+			}
+			db := stores.SQLite(t, stores.Options{Shared: true})
+			_, err := db.Open(reg).FireAll(t.Context(), orders...)
+			noError(t, err)
+
+			for _, lifetime := range []time.Duration{2 * time.Second, 10 * time.Second} {
+				ctx, stop := context.WithTimeout(t.Context(), lifetime)
+				var processes sync.WaitGroup
+				for range 2 {
+					st := db.Open(reg)
+					processes.Go(func() {
+						if err := bridge.Run(ctx, st, local.New(), bridge.Options{Logger: silent}); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				processes.Wait()
+				stop()
+			}
+			if len(crm.calls) != requests || crm.peak() > quota {
+				t.Errorf("the CRM got %d of %d requests, and up to %d in one second", len(crm.calls), requests, crm.peak())
+			}
+		})
+	}
+}
