@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -25,14 +26,15 @@ func declareVideos(reg *waybill.Registry, encode, publish func(ctx context.Conte
 		if err := encode(ctx, e.Video); err != nil {
 			return err
 		}
-		return then(ctx, VideoEncoded(e))
+		return then(ctx, "publish", VideoEncoded(e))
 	}, step)
 	waybill.On(reg, "video.publish", func(ctx context.Context, e VideoEncoded) error { return publish(ctx, e.Video) }, step)
 }
 
 // then fires the event of the next step once, even if this step runs again.
-func then(ctx context.Context, next any) error {
-	once := waybill.Envelope{Event: next, DedupeKey: waybill.DeliveryFrom(ctx).IdempotencyKey()}
+// If a step fires several events, each needs a different name, or only the first is fired.
+func then(ctx context.Context, name string, next any) error {
+	once := waybill.Envelope{Event: next, DedupeKey: waybill.DeliveryFrom(ctx).IdempotencyKey() + name}
 	if _, err := store.From(ctx).FireAll(ctx, once); !errors.Is(err, waybill.ErrDuplicate) {
 		return err
 	}
@@ -66,5 +68,48 @@ func TestChainRunsEachNextStepOnce(t *testing.T) {
 		steps.want(t)
 		b.replay("video.encode")
 		steps.want(t, "encode1", "encode2", "encode3", "encode4", "publish2", "publish4")
+	}, shared)
+}
+
+func TestChainContinuesIfARunningStepIsCancelled(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		var steps seen
+		reg := waybill.NewRegistry()
+		encode := func(context.Context, int64) error { time.Sleep(2 * stepWait); return nil }
+		declareVideos(reg, encode, func(context.Context, int64) error { steps.add("publish"); return nil })
+		waybill.Declare[waybill.Failure](reg, "video.failed")
+		waybill.On(reg, "video.apologize", func(context.Context, waybill.Failure) error { return nil })
+		b := setup(t, db, reg)
+		b.fire(VideoUploaded{1})
+		cancelled, busy, err := ops.Cancel(t.Context(), b.store, store.Filter{Receiver: "video.encode"}, byAnn)
+		if cancelled != 0 || busy != 1 || err != nil {
+			t.Errorf("cancelled %d, and %d are busy: %v", cancelled, busy, err)
+		}
+		time.Sleep(3 * stepWait)
+		steps.want(t, "publish")
+	}, shared)
+}
+
+func TestStepThatFailsBetweenTwoEventsFiresEachOnce(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		var runs, steps seen
+		reg := waybill.NewRegistry()
+		waybill.Declare[VideoUploaded](reg, "video.uploaded")
+		waybill.Declare[VideoEncoded](reg, "video.encoded")
+		waybill.On(reg, "video.encode", func(ctx context.Context, _ VideoUploaded) error {
+			if err := then(ctx, "small", VideoEncoded{1}); err != nil || runs.add("encode") == 1 {
+				return errBroken
+			}
+			return then(ctx, "large", VideoEncoded{2})
+		})
+		waybill.On(reg, "video.publish", func(_ context.Context, e VideoEncoded) error {
+			steps.add(fmt.Sprint(e.Video))
+			return nil
+		})
+		setup(t, db, reg).fire(VideoUploaded{})
+		time.Sleep(3 * stepWait)
+		steps.want(t, "1", "2")
 	}, shared)
 }

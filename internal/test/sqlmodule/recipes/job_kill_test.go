@@ -22,8 +22,6 @@ import (
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/stores"
-	"github.com/waybill-go/waybill/ops"
-	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -50,7 +48,7 @@ func runJobWorker() error {
 	proceed := make(chan os.Signal, 1)
 	signal.Notify(proceed, syscall.SIGUSR1)
 	reg := waybill.NewRegistry()
-	declareImport(reg, must(sql.Open("pgx", os.Getenv(workerStore))), func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
+	declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
 		lines, err := writePage(ctx, tx, page)
 		fmt.Println("page", page)
 		if strconv.Itoa(page) == os.Getenv(workerHaltAt) {
@@ -84,10 +82,10 @@ func setupProcesses(t *testing.T) *processBundle {
 	bubble.WallClock(t)
 	db := stores.Postgres(t, shared)
 	reg := waybill.NewRegistry()
-	declareImport(reg, nil, nil) // only the workers run it
+	declareImport(reg, nil) // only the workers run it
 	createJobTables(db)
 	b := &processBundle{testBundle: &testBundle{T: t, store: db.Open(reg), db: db.SQL()}, database: db}
-	must(b.store.FireAll(t.Context(), ImportRequested{Pages: 50}))
+	b.startJob(db, 50)
 	return b
 }
 
@@ -106,9 +104,10 @@ func (b *processBundle) startWorker(haltAt int) *process.Process {
 	return started
 }
 
-func (b *processBundle) awaitStatus(status waybill.Status) {
+func (b *processBundle) awaitWholeJob() {
 	b.Helper()
-	poll.Until(b, "the job has "+string(status), func() bool { return strings.HasPrefix(b.jobState(), string(status)) })
+	poll.Until(b, "the end of the job", func() bool { return strings.HasPrefix(b.jobState(), "succeeded, 50 of") })
+	b.wantJob("succeeded, 50 of 50 pages, 350 lines, written: 50, twice: 0")
 }
 
 // release lets a halted worker continue, and waits until its run has returned.
@@ -117,11 +116,11 @@ func (b *processBundle) release(halted *process.Process) {
 	poll.Until(b, "the run returns", func() bool { return strings.Contains(halted.Output(), "halted\nreturned") })
 }
 
-func TestLongJobResumesAfterEachKillAndFailsAfterFive(t *testing.T) {
+func TestLongJobResumesAfterEachKill(t *testing.T) {
 	t.Parallel()
 	b := setupProcesses(t)
 	checkpoint := 0
-	for _, page := range []int{5, 10, 20, 30, 40} {
+	for _, page := range []int{5, 10, 20, 30, 40, 45} {
 		killed := b.startWorker(page)
 		killed.Kill()
 		if first, _, _ := strings.Cut(killed.Output(), "\n"); first != fmt.Sprint("page ", checkpoint) {
@@ -130,12 +129,7 @@ func TestLongJobResumesAfterEachKillAndFailsAfterFive(t *testing.T) {
 		checkpoint = page
 	}
 	b.startWorker(never)
-	b.awaitStatus(waybill.Failed)
-	b.wantJob("failed, attempts: 0, 40 of 50 pages, 280 lines, written: 40, twice: 0")
-
-	must(ops.Retry(t.Context(), b.store, store.Filter{Status: waybill.Failed}, byAnn))
-	b.awaitStatus(waybill.Succeeded)
-	b.wantJob("succeeded, attempts: 1, 50 of 50 pages, 350 lines, written: 50, twice: 0")
+	b.awaitWholeJob()
 }
 
 func TestLongJobWritesNoPageTwiceWhenAFrozenRunWakesUp(t *testing.T) {
@@ -148,12 +142,11 @@ func TestLongJobWritesNoPageTwiceWhenAFrozenRunWakesUp(t *testing.T) {
 	b.release(frozen)
 	frozen.Kill() // its clock is behind
 	b.release(successor)
-	b.awaitStatus(waybill.Succeeded)
-	b.wantJob("succeeded, attempts: 1, 50 of 50 pages, 350 lines, written: 50, twice: 0")
+	b.awaitWholeJob()
 }
 
-// The successor still has the lease, so it must go on instead of taking the job for finished.
-func TestLongJobContinuesWhenAFrozenRunCommitsFirst(t *testing.T) {
+// Both runs are on the same page, and the one that has lost its lease gets to the checkpoint first.
+func TestLongJobWritesNoPageTwiceWhenAFrozenRunFinishesFirst(t *testing.T) {
 	t.Parallel()
 	b := setupProcesses(t)
 	frozen := b.startWorker(10)
@@ -163,6 +156,5 @@ func TestLongJobContinuesWhenAFrozenRunCommitsFirst(t *testing.T) {
 	b.release(frozen)
 	frozen.Kill()
 	b.release(successor)
-	b.awaitStatus(waybill.Succeeded)
-	b.wantJob("succeeded, attempts: 1, 50 of 50 pages, 350 lines, written: 50, twice: 0")
+	b.awaitWholeJob()
 }

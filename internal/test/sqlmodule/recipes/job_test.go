@@ -3,59 +3,49 @@
 package recipes_test
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
-type ImportRequested struct {
-	File  string
-	Pages int
+type PageDue struct {
+	Job  string
+	Page int
 }
 
-type pageFunc = func(ctx context.Context, tx *sql.Tx, file string, page int) (imported int, err error)
+type pageFunc = func(ctx context.Context, tx *sql.Tx, job string, page int) (imported int, err error)
 
-func declareImport(reg *waybill.Registry, db *sql.DB, importPage pageFunc) {
-	waybill.Declare[ImportRequested](reg, "import.requested")
-	waybill.On(reg, "import.run", func(ctx context.Context, e ImportRequested) error {
-		d := waybill.DeliveryFrom(ctx)
-		const start = `INSERT INTO job (id, event, pages) VALUES ($1, $2, $3)
-			ON CONFLICT (id) DO UPDATE SET pages = $3 RETURNING done`
-		var done int
-		err := db.QueryRowContext(ctx, start, d.IdempotencyKey(), d.Event.ID, e.Pages).Scan(&done)
-		if err != nil || done == e.Pages {
+func declareImport(reg *waybill.Registry, importPage pageFunc) {
+	waybill.Declare[PageDue](reg, "import.page_due")
+	waybill.OnTx(reg, "import.page", func(ctx context.Context, tx *sql.Tx, due PageDue) error {
+		var done, pages int
+		err := tx.QueryRowContext(ctx, "SELECT done, pages FROM job WHERE id = $1", due.Job).Scan(&done, &pages)
+		if err != nil || due.Page != done || done >= pages { // a replay, or the end of the job
 			return err
 		}
-		tx, err := db.BeginTx(ctx, nil)
+		imported, err := importPage(ctx, tx, due.Job, due.Page)
 		if err != nil {
 			return err
 		}
-		defer tx.Rollback()
-		imported, err := importPage(ctx, tx, e.File, done)
-		if err != nil {
+		const checkpoint = "UPDATE job SET done = done + 1, imported = imported + $1 WHERE id = $2"
+		if _, err := tx.ExecContext(ctx, checkpoint, imported, due.Job); err != nil {
 			return err
 		}
-		const checkpoint = "UPDATE job SET done = $2 + 1, imported = imported + $3 WHERE id = $1 AND done = $2"
-		saved, err := tx.ExecContext(ctx, checkpoint, d.IdempotencyKey(), done, imported)
-		if err != nil {
-			return err
-		}
-		if n, _ := saved.RowsAffected(); n == 1 { // otherwise another run has imported this page, so roll back
-			if err := tx.Commit(); err != nil {
-				return err
-			}
-		}
-		return waybill.Snooze(0) // continue with the next page
+		_, err = store.From(ctx).FireAll(ctx, PageDue{Job: due.Job, Page: due.Page + 1})
+		return err
 	})
 }
 
@@ -74,16 +64,25 @@ func createJobTables(db *stores.Database) {
 	db.Exec("CREATE TABLE written (page integer)")
 }
 
-// jobState describes the only job: its delivery, its row, and the pages that it has written.
+// startJob inserts the only job, and fires its first page.
+func (b *testBundle) startJob(db *stores.Database, pages int) {
+	inTx, tx := db.Begin(b.store)
+	must(tx.Exec("INSERT INTO job (id, pages) VALUES ('products.csv', $1)", pages))
+	must(inTx.FireAll(b.Context(), PageDue{Job: "products.csv"}))
+	b.check(tx.Commit())
+}
+
+// jobState describes the only job: its latest delivery, its row, and the pages that it has written.
 func (b *testBundle) jobState() string {
 	b.Helper()
-	d := must(b.store.Deliveries(b.Context(), store.Filter{}))[0]
+	all := must(b.store.Deliveries(b.Context(), store.Filter{Limit: -1}))
+	latest := slices.MaxFunc(all, func(a, b store.Delivery) int { return cmp.Compare(a.EventID, b.EventID) })
 	var done, pages, imported, written, different int
 	const read = `SELECT done, pages, imported, (SELECT count(*) FROM written), (SELECT count(DISTINCT page) FROM written)
-		FROM job WHERE event = $1`
-	b.check(b.db.QueryRowContext(b.Context(), read, d.EventID).Scan(&done, &pages, &imported, &written, &different))
-	return fmt.Sprintf("%s, attempts: %d, %d of %d pages, %d lines, written: %d, twice: %d",
-		d.Status, d.Attempts, done, pages, imported, different, written-different)
+		FROM job`
+	b.check(b.db.QueryRowContext(b.Context(), read).Scan(&done, &pages, &imported, &written, &different))
+	return fmt.Sprintf("%s, %d of %d pages, %d lines, written: %d, twice: %d",
+		latest.Status, done, pages, imported, different, written-different)
 }
 
 func (b *testBundle) wantJob(want string) {
@@ -101,44 +100,45 @@ func eachWithJob(t *testing.T, afterWrite func(page, run int) error, test func(*
 		}
 		var runs seen
 		reg := waybill.NewRegistry()
-		declareImport(reg, db.SQL(), func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
+		declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
 			lines, err := writePage(ctx, tx, page)
 			return lines, errors.Join(err, afterWrite(page, runs.add(fmt.Sprint(page))))
 		})
 		createJobTables(db)
 		b := setup(t, db, reg)
-		b.fire(ImportRequested{Pages: 30})
+		b.startJob(db, 30)
 		time.Sleep(time.Minute)
 		test(b, db)
 	}, shared)
 }
 
-func TestLongJobUsesOneAttemptAndAReplayFindsItFinished(t *testing.T) {
+const wholeJob = "succeeded, 30 of 30 pages, 210 lines, written: 30, twice: 0"
+
+func TestLongJobIgnoresAReplay(t *testing.T) {
 	t.Parallel()
-	eachWithJob(t, func(int, int) error { return nil }, func(b *testBundle, _ *stores.Database) {
-		b.wantJob("succeeded, attempts: 1, 30 of 30 pages, 210 lines, written: 30, twice: 0")
-
-		b.replay("import.run")
+	eachWithJob(t, func(int, int) error { return nil }, func(b *testBundle, db *stores.Database) {
+		b.wantJob(wholeJob)
+		b.replay("import.page")
 		time.Sleep(time.Minute)
-		b.wantJob("succeeded, attempts: 1, 30 of 30 pages, 210 lines, written: 30, twice: 0")
-
-		must(b.db.Exec("DELETE FROM job"))
-		b.replay("import.run")
-		time.Sleep(time.Minute)
-		b.wantJob("succeeded, attempts: 1, 30 of 30 pages, 210 lines, written: 30, twice: 30")
+		b.wantJob(wholeJob)
+		if n := db.Count("event WHERE name = 'import.page_due'"); n != 31 {
+			b.Errorf("the job has %d events, want one for each page and one for its end", n)
+		}
 	})
 }
 
-func TestLongJobRepeatsAPageThatFailsHalfway(t *testing.T) {
+// Together, the pages fail more often than one delivery may.
+func TestLongJobFinishesIfEveryPageFailsOnce(t *testing.T) {
 	t.Parallel()
-	failOnce := func(page, run int) error {
-		if page == 10 && run == 1 {
+	failOnce := func(_, run int) error {
+		if run == 1 {
 			return errBroken
 		}
 		return nil
 	}
 	eachWithJob(t, failOnce, func(b *testBundle, _ *stores.Database) {
-		b.wantJob("succeeded, attempts: 2, 30 of 30 pages, 210 lines, written: 30, twice: 0")
+		time.Sleep(2 * time.Minute)
+		b.wantJob(wholeJob)
 	})
 }
 
@@ -149,27 +149,44 @@ func failForGoodOnce(page, run int) error {
 	return nil
 }
 
-func TestLongJobKeepsItsCheckpointWhenAnOperatorRetries(t *testing.T) {
+func TestLongJobContinuesWhenAnOperatorRetriesAfterDays(t *testing.T) {
 	t.Parallel()
-	eachWithJob(t, failForGoodOnce, func(b *testBundle, _ *stores.Database) {
-		b.wantJob("failed, attempts: 1, 10 of 30 pages, 70 lines, written: 10, twice: 0")
+	eachWithJob(t, failForGoodOnce, func(b *testBundle, db *stores.Database) {
+		b.wantJob("failed, 10 of 30 pages, 70 lines, written: 10, twice: 0")
+		db.Advance(72 * time.Hour)
 		must(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Failed}, byAnn))
 		time.Sleep(time.Minute)
-		b.wantJob("succeeded, attempts: 1, 30 of 30 pages, 210 lines, written: 30, twice: 0")
+		b.wantJob(wholeJob)
 	})
 }
 
-func TestLongJobUsesAttemptsAfterGiveUpAfter(t *testing.T) {
+func TestLongJobStopsWithoutPages(t *testing.T) {
 	t.Parallel()
-	waitOnce := func(page, run int) error {
-		if page == 25 && run == 1 {
-			return waybill.Snooze(time.Hour)
-		}
-		return nil
-	}
-	eachWithJob(t, waitOnce, func(b *testBundle, db *stores.Database) {
-		db.Advance(25 * time.Hour)
-		time.Sleep(5 * time.Minute)
-		b.wantJob("succeeded, attempts: 6, 30 of 30 pages, 210 lines, written: 30, twice: 0")
+	eachWithJob(t, failForGoodOnce, func(b *testBundle, db *stores.Database) {
+		db.Exec("UPDATE job SET pages = 0")
+		must(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Failed}, byAnn))
+		time.Sleep(time.Minute)
+		b.wantJob("succeeded, 10 of 0 pages, 70 lines, written: 10, twice: 0")
+	})
+}
+
+func TestLongJobRepeatsAPageThatLosesItsConnection(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		var runs seen
+		reg := waybill.NewRegistry()
+		declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
+			lines, err := writePage(ctx, tx, page)
+			if runs.add(fmt.Sprint(page)) == 1 && page == 10 {
+				_, _ = tx.ExecContext(ctx, "SELECT pg_terminate_backend(pg_backend_pid())") // the recipe has to notice
+			}
+			return lines, err
+		})
+		db := stores.Postgres(t, shared)
+		createJobTables(db)
+		b := setup(t, db, reg)
+		b.startJob(db, 30)
+		time.Sleep(time.Minute)
+		b.wantJob(wholeJob)
 	})
 }

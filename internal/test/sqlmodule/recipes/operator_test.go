@@ -4,7 +4,6 @@ package recipes_test
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
-	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/stores"
@@ -126,40 +124,6 @@ func TestPublisherAfterFailureCancelAndReplay(t *testing.T) {
 		broker.want(t, "a2")
 		b.replay("nats.publish")
 		broker.want(t, "a1", "a2", "b1")
-	}, shared)
-}
-
-type acknowledger struct{ amqp091.Acknowledger }
-
-func (acknowledger) Ack(uint64, bool) error { return nil }
-
-func TestInboxAfterFailureCancelAndReplay(t *testing.T) {
-	t.Parallel()
-	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		var runs seen
-		reg := waybill.NewRegistry()
-		waybill.Declare[OrderPlaced](reg, "order.placed")
-		waybill.OnTx(reg, "order.book", func(_ context.Context, _ *sql.Tx, order OrderPlaced) error {
-			return runs.failOnce(fmt.Sprint(order.ID), "2")
-		})
-		b := setup(t, db, reg)
-		deliver := func() {
-			for _, id := range []string{"1", "2"} {
-				message := amqp091.Delivery{Acknowledger: acknowledger{}, MessageId: id, Body: []byte(`{"ID":` + id + `}`)}
-				b.check(receive(t.Context(), b.store, message))
-			}
-			time.Sleep(stepWait)
-		}
-		deliver()
-		runs.want(t, "1", "2")
-		deliver()
-		b.cancel("order.book", waybill.Failed)
-		deliver()
-		must(b.store.Replay(t.Context(), "order.book", store.EventFilter{}))
-		time.Sleep(stepWait)
-		runs.want(t)
-		b.replay("order.book")
-		runs.want(t, "1", "2")
 	}, shared)
 }
 

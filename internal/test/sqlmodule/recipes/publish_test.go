@@ -18,6 +18,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
@@ -41,21 +42,28 @@ func declarePublisher(reg *waybill.Registry, broker jetstream.Publisher) {
 	}, waybill.Options{Lease: 30 * time.Second, Flow: &waybill.Flow{Key: byInvoice, Ordered: true}})
 }
 
-func connectNATS(ctx context.Context, url string) (*nats.Conn, jetstream.JetStream, error) {
-	conn, err := nats.Connect(url, nats.MaxReconnects(-1))
+func connectNATS(url string) (*nats.Conn, jetstream.JetStream, error) {
+	conn, err := nats.Connect(url, nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true))
 	if err != nil {
 		return nil, nil, err
 	}
 	broker, err := jetstream.New(conn)
-	if err == nil {
-		config := jetstream.StreamConfig{Name: "invoices", Subjects: []string{"invoice.*"}, Duplicates: 24 * time.Hour}
-		_, err = broker.CreateStream(ctx, config)
-	}
+	return conn, broker, err
+}
+
+var invoices = jetstream.StreamConfig{Name: "invoices", Subjects: []string{"invoice.*"}, Duplicates: 24 * time.Hour}
+
+func connect(t *testing.T, server *services.Server) jetstream.JetStream {
+	t.Helper()
+	conn, client, err := connectNATS(server.URL)
 	if err != nil {
-		conn.Close()
-		return nil, nil, err
+		t.Fatal(err)
 	}
-	return conn, broker, nil
+	t.Cleanup(conn.Close)
+	if n := conn.Opts.MaxReconnect; n >= 0 {
+		t.Errorf("the client gives up after %d attempts to reconnect, so it wouldn't survive a long outage", n)
+	}
+	return client
 }
 
 // unreliable loses the request of an invoice's second message, and the answer to its fourth, once each.
@@ -98,15 +106,8 @@ func (u *unreliable) Publish(
 // The broker restarts after the first messages.
 func publishInvoices(t *testing.T, db *stores.Database, withoutIDs bool) map[string][]string {
 	ctx, server := t.Context(), services.OwnNATS(t)
-	conn, client, err := connectNATS(ctx, server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(conn.Close)
-	if n := conn.Opts.MaxReconnect; n >= 0 {
-		t.Errorf("the client gives up after %d attempts to reconnect, so it wouldn't survive a long outage", n)
-	}
-	stream := must(client.Stream(ctx, "invoices"))
+	client := connect(t, server)
+	stream := must(client.CreateStream(ctx, invoices))
 	broker := &unreliable{Publisher: client, withoutIDs: withoutIDs}
 	reg := waybill.NewRegistry()
 	declarePublisher(reg, broker)
@@ -156,4 +157,29 @@ func TestStreamHasEachEventOnceAndInOrder(t *testing.T) {
 			t.Errorf("the stream has %v, want a repeated message", got)
 		}
 	})
+}
+
+func TestPublisherStartsAfterTheStreamHasChangedAndDuringAnOutage(t *testing.T) {
+	t.Parallel()
+	bubble.WallClock(t)
+	ctx, server := t.Context(), services.OwnNATS(t)
+	changed := invoices
+	changed.MaxAge = 48 * time.Hour
+	must(connect(t, server).CreateStream(ctx, changed))
+	connect(t, server)
+
+	server.Stop()
+	client := connect(t, server)
+	reg := waybill.NewRegistry()
+	declarePublisher(reg, client)
+	b := setup(t, stores.SQLite(t, shared), reg)
+	must(b.store.FireAll(ctx, InvoiceChanged{"a", "1"}, InvoiceChanged{"a", "2"}))
+	server.Start()
+	poll.Until(t, "both messages are published", func() bool {
+		return len(must(b.store.Deliveries(ctx, store.Filter{Status: waybill.Succeeded}))) == 2
+	})
+	stream := must(client.Stream(ctx, "invoices")).CachedInfo()
+	if stream.State.Msgs != 2 || stream.Config.MaxAge != changed.MaxAge {
+		t.Errorf("the stream has %d messages and keeps them for %v", stream.State.Msgs, stream.Config.MaxAge)
+	}
 }

@@ -70,10 +70,7 @@ func must[T any](value T, err error) T {
 func TestPageHasTheExamplesThatRun(t *testing.T) {
 	page := string(must(os.ReadFile("../../../../docs/recipes.md")))
 	blocks := regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindAllStringSubmatch(page, -1)
-	files := []string{
-		"publish_test.go", "publish_test.go", "chain_test.go", "inbox_test.go", "debounce_test.go", "priority_test.go",
-		"job_test.go",
-	}
+	files := []string{"publish_test.go", "publish_test.go", "chain_test.go", "debounce_test.go", "priority_test.go", "job_test.go"}
 	if len(blocks) != len(files) {
 		t.Fatalf("the page has %d examples, want %d", len(blocks), len(files))
 	}
