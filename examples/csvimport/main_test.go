@@ -9,6 +9,7 @@ import (
 	"mime/multipart"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"path/filepath"
 	"strings"
@@ -107,5 +108,17 @@ func importAndRepair(t *testing.T, address string) {
 	})
 	if len(mails) > 0 {
 		t.Errorf("a second report was sent:\n%s", <-mails)
+	}
+}
+
+func TestFileWithARepeatedSKUIsRefused(t *testing.T) {
+	var upload bytes.Buffer
+	form := multipart.NewWriter(&upload)
+	fmt.Fprint(must(form.CreateFormFile("file", "products.csv")), "A,books\nB,books\nA,garden\n")
+	form.Close()
+	request := httptest.NewRequest(http.MethodPost, "/imports", &upload)
+	request.Header.Set("Content-Type", form.FormDataContentType())
+	if _, rows, err := readUpload(request); !strings.Contains(fmt.Sprint(err), "lines 1 and 3") {
+		t.Errorf("got %d rows and the error %v", len(rows), err)
 	}
 }

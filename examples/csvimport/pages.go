@@ -77,8 +77,14 @@ func readUpload(r *http.Request) (name string, rows []any, err error) {
 	reader := csv.NewReader(file)
 	reader.FieldsPerRecord = 2
 	records, err := reader.ReadAll()
+	lineOf := map[string]int{}
 	for i, record := range records {
 		sku := strings.TrimPrefix(record[0], "\ufeff") // spreadsheets begin a file with this mark
+		// Rows run in any order, so we couldn't tell which of two lines for the same product would win.
+		if lineOf[sku] != 0 {
+			return "", nil, fmt.Errorf("lines %d and %d have the same SKU", lineOf[sku], i+1)
+		}
+		lineOf[sku] = i + 1
 		rows = append(rows, RowUploaded{Line: i + 1, SKU: sku, Category: record[1]})
 	}
 	return header.Filename, rows, err
