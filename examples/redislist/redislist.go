@@ -67,5 +67,6 @@ func (q Queue) pop(ctx context.Context, queue string) (message waybill.Message, 
 	if err != nil {
 		return message, err
 	}
-	return message, json.Unmarshal([]byte(popped[1]), &message)
+	err = json.Unmarshal([]byte(popped[1]), &message)
+	return message, err
 }

@@ -70,8 +70,8 @@ func addDashboard(mux *http.ServeMux, st store.Store) error {
 	dashboard, err := web.New(web.Config{
 		Store: st,
 		Who: func(r *http.Request) (web.User, bool) {
-			name, loggedIn := currentUser(r)
-			return web.User{Name: name, Role: web.Operate}, loggedIn
+			name, isAdmin := currentAdmin(r)
+			return web.User{Name: name, Role: web.Operate}, isAdmin
 		},
 	})
 	if err != nil {
@@ -81,7 +81,7 @@ func addDashboard(mux *http.ServeMux, st store.Store) error {
 	return nil
 }
 
-func currentUser(r *http.Request) (name string, loggedIn bool) {
+func currentAdmin(r *http.Request) (name string, isAdmin bool) {
 	name = r.Header.Get("User")
 	return name, name != ""
 }
