@@ -1,7 +1,9 @@
-// Package amqp connects Waybill to RabbitMQ. You can use it in two ways:
+// Package amqp connects Waybill to RabbitMQ. You can use it in three ways:
 //
 //   - If your program publishes its own messages to its own exchanges, use an [Outbox]. It makes publishing part of
 //     your database transaction, and your consumers don't change. See docs/from-rabbitmq.md.
+//   - If your program consumes one of its own queues, use an [Inbox]. It stores each message once as an event, so that
+//     your receivers can retry the work. See docs/rabbitmq-inbox.md.
 //   - If your program fires events to Waybill's receivers, get a [Backend] from [Open] and pass it to [bridge.Run].
 //     RabbitMQ then carries the ids of the deliveries to the workers. See docs/backends/rabbitmq.md.
 //
@@ -23,8 +25,8 @@
 //
 // # Source files
 //
-// The files backend_*.go implement the Backend, and outbox_*.go the Outbox. They share the connection handling in
-// connection_*.go.
+// The files backend_*.go implement the Backend, outbox_*.go the Outbox, and inbox_*.go the Inbox. They share the
+// connection handling in connection_*.go.
 //
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 package amqp

@@ -89,9 +89,14 @@ func (c *consumer) run(ctx context.Context) {
 		}
 		c.backend.readable.Delete(c.queue)
 		c.quiet.WarnContext(ctx, "consuming from rabbitmq failed, trying again", "error", err)
-		wait := min(firstWait<<min(failures-1, 6), longWait)
-		clock.Sleep(ctx, wait/2+rand.N(wait))
+		clock.Sleep(ctx, retryWait(failures))
 	}
+}
+
+// retryWait returns how long to wait after that many failures in a row.
+func retryWait(failures int) time.Duration {
+	wait := min(firstWait<<min(failures-1, 6), longWait)
+	return wait/2 + rand.N(wait)
 }
 
 // consume returns when ctx ends or the session fails. After a failure, handlers may still

@@ -4,3 +4,6 @@ import "time"
 
 // SetAckAfter changes how long a message stays unacknowledged.
 func (b *Backend) SetAckAfter(d time.Duration) { b.ackAfter = d }
+
+// SetIdle changes how often an idle Inbox tests the database.
+func (i *Inbox) SetIdle(d time.Duration) { i.idle = d }
