@@ -16,7 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store/mysql"
 )
 
 func TestInTxCommitsTheWriteWithTheEvent(t *testing.T) {
@@ -159,7 +159,7 @@ func TestUsesTheTransactionOfAnotherPoolOnTheSameDatabase(t *testing.T) {
 		check(b, wrapPgx(t, services.Pool(t, b.database.URL())))
 	})
 	bubble.Run(t, "mysql", func(t *testing.T) {
-		b := setup(t, stores.Kind{New: stores.MySQL}, func(db *stores.Database) wrapper { return wrapSQL(t, db.SQL()) })
+		b := setupSQL(t, mysqlKind)
 		check(b, wrapSQL(t, services.MySQLPool(t, b.database.URL())))
 	})
 }
@@ -228,7 +228,7 @@ func TestRefusesTheOtherDriversTransaction(t *testing.T) {
 func TestAFailedComparisonIsAnErrorAndIsRepeated(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, stores.Kind{New: stores.MySQL}, func(db *stores.Database) wrapper { return wrapSQL(t, db.SQL()) })
+		b := setupSQL(t, mysqlKind)
 		pool := services.MySQLPool(t, b.database.URL())
 		pool.SetMaxOpenConns(1)
 		taken, err := pool.Conn(t.Context())
@@ -239,6 +239,21 @@ func TestAFailedComparisonIsAnErrorAndIsRepeated(t *testing.T) {
 		noError(t, taken.Close())
 		expectRefused(t, b.inTx(t.Context(), thenFail(second.book)))
 		b.expectBookings(0)
+	})
+}
+
+// With the fewest connections, the pool of the receiver's transaction doesn't have another one for a question.
+func TestAReceiverCanPassOnItsTransactionWhenItsPoolIsFull(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSQL(t, mysqlKind)
+		options := mysql.Options{MaxConns: 6, Configure: services.MySQLDialer(t)}
+		st, err := mysql.Open(t.Context(), b.database.URL(), b.store.Info().Registry, options)
+		noError(t, err)
+		t.Cleanup(func() { st.Close() })
+		b.store = st
+		b.deliverAfterARetry(func(ctx context.Context, tx waybill.Tx) error { return b.book(waybill.WithTx(ctx, tx)) })
+		b.expectBookings(1)
 	})
 }
 
@@ -273,7 +288,7 @@ func (b *testBundle) deliver() {
 	b.t.Helper()
 	ctx, stop := context.WithTimeout(b.t.Context(), 15*time.Second)
 	defer stop()
-	noError(b.t, bridge.Run(ctx, b.store, local.New(), bridge.Options{Slots: 2, Logger: slog.New(slog.DiscardHandler)}))
+	noError(b.t, bridge.Run(ctx, b.store, local.New(), bridge.Options{Slots: 1, Logger: slog.New(slog.DiscardHandler)}))
 }
 
 func (b *testBundle) expectReceiverFails(want string, run func(context.Context) error) {

@@ -105,7 +105,10 @@ func setup(t *testing.T, kind stores.Kind, wrap func(*stores.Database) wrapper) 
 	return b
 }
 
-var pgxKind = stores.Kind{Name: "pgx", New: stores.Postgres}
+var (
+	pgxKind   = stores.Kind{Name: "pgx", New: stores.Postgres}
+	mysqlKind = stores.Kind{Name: "mysql", New: stores.MySQL}
+)
 
 // eachWrapper runs a test with pgx, and with database/sql on each database. Each call of newTenant creates a database.
 func eachWrapper(t *testing.T, test func(t *testing.T, newTenant func() *testBundle)) {
@@ -115,11 +118,13 @@ func eachWrapper(t *testing.T, test func(t *testing.T, newTenant func() *testBun
 	})
 	for _, kind := range stores.Kinds() {
 		bubble.Run(t, kind.Name, func(t *testing.T) {
-			test(t, func() *testBundle {
-				return setup(t, kind, func(db *stores.Database) wrapper { return wrapSQL(t, db.SQL()) })
-			})
+			test(t, func() *testBundle { return setupSQL(t, kind) })
 		})
 	}
+}
+
+func setupSQL(t *testing.T, kind stores.Kind) *testBundle {
+	return setup(t, kind, func(db *stores.Database) wrapper { return wrapSQL(t, db.SQL()) })
 }
 
 func setupPgx(t *testing.T) *testBundle {
