@@ -147,6 +147,7 @@ func TestCompatibleJSON(t *testing.T) {
 			{"schedules", "", []ops.Schedule{}},
 			{"subscriptions", "", []ops.Subscription{}},
 			{"incoming", "", []ops.IncomingRow{}},
+			{"leftovers", "", []ops.Leftover{}},
 			{"show delivery", "1", ops.DeliveryDetails{}},
 			{"show event", "1", ops.EventDetails{}},
 			{"show --payload", "id=1", []ops.EventDetails{}},

@@ -8,6 +8,7 @@
 //     a dry run.
 //   - [Batches] shows the progress of batches, and [CancelBatch] cancels one.
 //   - [Pause], [Resume] and [SetLimit] control what is allowed to run.
+//   - [Leftovers] tells you whether removing Waybill would lose any work.
 //
 // To make a change inside your own transaction, call your store's WithTx method, and pass the result as the store.
 //

@@ -1,0 +1,75 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+func (a *app) leftoversCommand() *cobra.Command {
+	return withJSON(&cobra.Command{
+		Use:   "leftovers",
+		Short: "Check whether removing Waybill would lose any work",
+		Long: `List the work that you would lose by dropping Waybill's tables, and what to do about it.
+Relays and workers that are still running are listed too, because they can create more.
+
+The exit status is 0 only if nothing is left. It is 1 if something is, or if the check fails.
+The command can't tell whether a program will fire more events, so stop firing first.`,
+		Example: "  bridge leftovers",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			st, err := a.openExistingStore(cmd)
+			if err != nil {
+				return err
+			}
+			all, err := ops.Leftovers(cmd.Context(), st)
+			if err != nil {
+				return err
+			}
+			if err := printAs(cmd, all, func(out io.Writer) { a.printLeftovers(out, st, all) }); err != nil {
+				return err
+			}
+			if len(all) > 0 {
+				return exitStatus(1)
+			}
+			return nil
+		},
+	})
+}
+
+// openExistingStore refuses what would only seem empty: a replica, which can be behind, and a misspelled namespace, whose
+// tables SQLite's store would create.
+func (a *app) openExistingStore(cmd *cobra.Command) (store.Store, error) {
+	if err := a.declare(nil); err != nil {
+		return nil, err
+	}
+	if wire.IsSQLiteFile(a.store) {
+		state, err := wire.Inspect(cmd.Context(), wire.StoreOptions{URL: a.store, Namespace: a.namespace})
+		if err == nil {
+			err = state.Err()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", source(cmd, "store"), err)
+		}
+	}
+	return a.openStore(cmd, 0, mustWrite)
+}
+
+func (a *app) printLeftovers(out io.Writer, st store.Store, all []ops.Leftover) {
+	database, _ := port.Of(st).Tables().Location()
+	where := printable(fmt.Sprintf("the namespace %s of the database %s", st.Info().Namespace, database))
+	if len(all) == 0 {
+		fmt.Fprintf(out, "Nothing is left in %s.\n", where)
+		return
+	}
+	fmt.Fprintf(out, "Don't drop the tables yet. This is left in %s:\n", where)
+	for _, left := range all {
+		fmt.Fprintf(out, "\n%s\n  %s\n", printable(left.Text), printable(a.named(left.Advice)))
+	}
+}
