@@ -18,6 +18,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -61,7 +62,11 @@ func leave(ctx context.Context, st store.Store, redis asynq.RedisConnOpt, queues
 		}
 		log.Printf("queue %s: handed over %d tasks", queue, moved)
 	}
-	return nil
+	leftovers, err := ops.Leftovers(ctx, st)
+	for _, left := range leftovers {
+		log.Printf("still left: %s. %s", left.Text, left.Advice)
+	}
+	return err
 }
 
 type handover struct {
@@ -80,6 +85,9 @@ func (h handover) moveQueue(ctx context.Context, queue string) (moved int, err e
 	// The rows are read before the tasks, so that a task that is recorded in between is not cancelled.
 	rows, err := h.owedRows(ctx, queue)
 	if err != nil {
+		return 0, err
+	}
+	if err := h.checkBatches(ctx); err != nil {
 		return 0, err
 	}
 	tasks, err := waiting(h.inspector, queue)
@@ -124,6 +132,19 @@ func (h handover) checkStopped(queue string) error {
 	return nil
 }
 
+// checkBatches refuses to go on while a batch is open. Plain Asynq doesn't have batches, so the completion task would
+// either never run, or run before the batch's other tasks.
+func (h handover) checkBatches(ctx context.Context) error {
+	leftovers, err := ops.Leftovers(ctx, h.store)
+	for _, left := range leftovers {
+		if left.Kind == "open_batches" {
+			return fmt.Errorf("found %s, which plain Asynq can't complete: run a server with the Outbox until "+
+				"`bridge batches --open` lists none", left.Text)
+		}
+	}
+	return err
+}
+
 func (h handover) owedRows(ctx context.Context, queue string) (ids []int64, err error) {
 	filter := store.Filter{Receiver: "waybill.asynq." + queue, State: "owed", Limit: batchSize}
 	for {
@@ -150,8 +171,15 @@ func waiting(inspector waybillasynq.TaskInspector, queue string) ([]*asynq.TaskI
 // stampHeader marks the copy of a recorded task in Redis.
 const stampHeader = "waybill-task"
 
-// deleteCopies removes the Outbox's copies from Redis, because a plain server would run even those of cancelled
-// tasks. A plain task can have a stamp too, if a handler has passed on its headers. Then tasks has the same stamp.
+// isCopy reports whether a task in Redis is the Outbox's copy. A plain task can have a stamp too, if a handler has passed
+// on its headers. Waybill's Inspector then shows that same stamp.
+func isCopy(inRedis *asynq.TaskInfo, shownStamp string) bool {
+	stamp := inRedis.Headers[stampHeader]
+	return stamp != "" && stamp != shownStamp
+}
+
+// deleteCopies removes the Outbox's waiting copies from Redis, because a plain server would run even those of cancelled
+// tasks.
 func (h handover) deleteCopies(queue string, tasks []*asynq.TaskInfo) error {
 	stamps := map[string]string{}
 	for _, task := range tasks {
@@ -162,7 +190,7 @@ func (h handover) deleteCopies(queue string, tasks []*asynq.TaskInfo) error {
 		return err
 	}
 	for _, task := range inRedis {
-		if stamp := task.Headers[stampHeader]; stamp != "" && stamp != stamps[task.ID] {
+		if isCopy(task, stamps[task.ID]) {
 			if err := h.plain.DeleteTask(queue, task.ID); err != nil {
 				return err
 			}
@@ -185,6 +213,14 @@ func (h handover) enqueue(ctx context.Context, task *asynq.TaskInfo) error {
 		return err
 	}
 	ended := other.State == asynq.TaskStateArchived || other.State == asynq.TaskStateCompleted
+	// The Outbox's copy can have ended although its task has to run again. If a shutdown interrupts a task with Retention,
+	// Asynq keeps its copy as completed, and if you retry a failed task, its copy stays in the archive.
+	if ended && isCopy(other, task.Headers[stampHeader]) {
+		if err := h.plain.DeleteTask(task.Queue, task.ID); err != nil {
+			return err
+		}
+		return h.enqueue(ctx, task)
+	}
 	otherTime := task.State != asynq.TaskStatePending && !other.NextProcessAt.Equal(task.NextProcessAt)
 	if ended || otherTime || other.Type != task.Type || !bytes.Equal(other.Payload, task.Payload) {
 		return fmt.Errorf("another task (%s) has this id in Redis: delete one of the two", other.State)
