@@ -37,9 +37,10 @@ type OrderPlaced struct {
 	Customer string `json:"customer"`
 }
 
-// endpointsOf runs in the transaction of the order.
+// endpointsOf runs in the transaction of the order. It includes disabled endpoints, so that you can retry their deliveries
+// once they are enabled again.
 func endpointsOf(ctx context.Context, order OrderPlaced) ([]string, error) {
-	const query = "SELECT COALESCE(group_concat(id, ' '), '') FROM endpoints WHERE customer = ? AND disabled_for IS NULL"
+	const query = "SELECT COALESCE(group_concat(id, ' '), '') FROM endpoints WHERE customer = ?"
 	var ids string
 	err := sqlite.TxFrom(ctx).QueryRowContext(ctx, query, order.Customer).Scan(&ids)
 	return strings.Fields(ids), err
@@ -53,13 +54,6 @@ func lookup(ctx context.Context, id string) (webhooks.Endpoint, error) {
 		err = webhooks.ErrDeleted
 	}
 	return webhooks.Endpoint{URL: url, Secrets: []string{secret}}, err
-}
-
-// disable is also the place for a mail to the customer.
-func disable(ctx context.Context, id string, cause error) error {
-	const update = "UPDATE endpoints SET disabled_for = ? WHERE id = ?"
-	_, err := sqlite.StoreFrom(ctx).DB().ExecContext(ctx, update, cause.Error(), id)
-	return err
 }
 
 func placeOrder(ctx context.Context, store *sqlite.Store, customer string) error {
@@ -85,7 +79,6 @@ func run(ctx context.Context, listener net.Listener, path string, allowed ...net
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	webhooks.On(reg, "webhooks", endpointsOf, lookup, webhooks.Options{
 		Options:       waybill.Options{Subscribe: true}, // gets the orders that other programs fire too
-		GiveUp:        disable,
 		AllowNetworks: allowed,
 	})
 	store, err := sqlite.Open(ctx, path, reg, sqlite.Options{StandardTimes: true})

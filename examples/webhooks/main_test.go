@@ -3,13 +3,12 @@
 package main
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -20,34 +19,128 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
 )
 
-func TestCustomersGetTheirOwnOrders(t *testing.T) {
-	logger, log := logtest.New()
-	slog.SetDefault(logger)
+type testBundle struct {
+	*testing.T
+	address string
+	store   *sqlite.Store // as an operator opens it
+}
+
+func setup(t *testing.T) *testBundle {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
 	path := filepath.Join(t.TempDir(), "shop.db")
-	go func() { ended <- run(ctx, listener, path, netip.MustParsePrefix("127.0.0.1/32")) }()
-	post := func(path string, form url.Values) string {
-		answer, err := http.PostForm("http://"+listener.Addr().String()+path, form)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer answer.Body.Close()
-		body, _ := io.ReadAll(answer.Body)
-		if answer.StatusCode != http.StatusOK {
-			t.Fatalf("%s: %s: %s", path, answer.Status, body)
-		}
-		return strings.TrimSpace(string(body))
+	st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry())
+	if err != nil {
+		t.Fatal(err)
 	}
+	ended := make(chan error, 1)
+	go func() { ended <- run(t.Context(), listener, path, netip.MustParsePrefix("127.0.0.1/32")) }()
+	t.Cleanup(func() {
+		if err := errors.Join(<-ended, st.Close()); err != nil {
+			t.Error(err)
+		}
+	})
+	return &testBundle{t, listener.Addr().String(), st}
+}
 
+func (b *testBundle) post(path string, form url.Values) string {
+	answer, err := http.PostForm("http://"+b.address+path, form)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer answer.Body.Close()
+	body, _ := io.ReadAll(answer.Body)
+	if answer.StatusCode != http.StatusOK {
+		b.Fatalf("%s: %s: %s", path, answer.Status, body)
+	}
+	return strings.TrimSpace(string(body))
+}
+
+func (b *testBundle) exec(statement string) {
+	if _, err := b.store.DB().ExecContext(b.Context(), statement); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// await waits until exactly n deliveries have a status.
+func (b *testBundle) await(n int, status waybill.Status) {
+	b.Helper()
+	poll.Until(b, fmt.Sprint(n, " deliveries to be ", status), func() bool {
+		found, err := b.store.Deliveries(b.Context(), store.Filter{Status: status})
+		return err == nil && len(found) == n
+	})
+}
+
+// retry is "bridge retry --receiver webhooks --target 1".
+func (b *testBundle) retry(status waybill.Status) {
+	filter := store.Filter{Receiver: "webhooks", Target: "1", Status: status}
+	if _, err := ops.Retry(b.Context(), b.store, filter, ops.Action{By: "test"}); err != nil {
+		b.Fatal(err)
+	}
+}
+
+var acme = url.Values{"customer": {"acme"}}
+
+// addEndpoint adds one that rejects the first order, if asked to, and counts the orders that it accepts.
+func (b *testBundle) addEndpoint(rejectsFirst bool) *atomic.Int64 {
+	var accepted atomic.Int64
+	endpoint := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); rejectsFirst && strings.Contains(string(body), `"id":1,`) {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			return
+		}
+		accepted.Add(1)
+	}))
+	b.Cleanup(endpoint.Close)
+	b.post("/endpoints", url.Values{"customer": {"acme"}, "url": {endpoint.URL}})
+	return &accepted
+}
+
+func TestOneRejectedOrderDoesNotStopTheOthers(t *testing.T) {
+	b := setup(t)
+	accepted := b.addEndpoint(true)
+	b.post("/orders", acme)
+	poll.Until(t, "the last attempt", func() bool {
+		b.retry(waybill.Pending) // instead of waiting for three days
+		failed, err := b.store.Deliveries(t.Context(), store.Filter{Status: waybill.Failed})
+		return err == nil && len(failed) == 1
+	})
+	for range 3 {
+		b.post("/orders", acme)
+	}
+	poll.Until(t, "the later orders", func() bool { return accepted.Load() == 3 })
+}
+
+func TestARetrySendsTheOrdersThatADisabledEndpointHasMissed(t *testing.T) {
+	b := setup(t)
+	accepted := b.addEndpoint(false)
+	b.exec("UPDATE endpoints SET disabled_for = 'the customer has asked for it'")
+	for range 3 {
+		b.post("/orders", acme)
+	}
+	b.await(3, waybill.Failed)
+	if accepted.Load() != 0 {
+		t.Errorf("the disabled endpoint got %d requests", accepted.Load())
+	}
+	b.exec("UPDATE endpoints SET disabled_for = NULL")
+	b.retry(waybill.Failed)
+	b.await(3, waybill.Succeeded)
+	if accepted.Load() != 3 {
+		t.Errorf("the endpoint got %d orders, want 3", accepted.Load())
+	}
+}
+
+func TestCustomersGetTheirOwnOrders(t *testing.T) {
+	b := setup(t)
 	var secret atomic.Value
 	var accepted, gone atomic.Int64
 	customers := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -67,19 +160,15 @@ func TestCustomersGetTheirOwnOrders(t *testing.T) {
 		accepted.Add(1)
 	}))
 	defer customers.Close()
-	secret.Store(post("/endpoints", url.Values{"customer": {"acme"}, "url": {customers.URL}}))
-	post("/endpoints", url.Values{"customer": {"acme"}, "url": {customers.URL + "/gone"}})
+	secret.Store(b.post("/endpoints", url.Values{"customer": {"acme"}, "url": {customers.URL}}))
+	b.post("/endpoints", url.Values{"customer": {"acme"}, "url": {customers.URL + "/gone"}})
 
-	post("/orders", url.Values{"customer": {"other"}})
-	post("/orders", url.Values{"customer": {"acme"}})
-	poll.Until(t, "an endpoint that is given up", func() bool { return len(log.Lines("given up")) > 0 })
-	post("/orders", url.Values{"customer": {"acme"}})
-	poll.Until(t, "two orders", func() bool { return accepted.Load() == 2 })
-	stop()
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
-	if gone.Load() != 1 {
-		t.Errorf("the disabled endpoint got %d requests, want only the first", gone.Load())
+	b.post("/orders", url.Values{"customer": {"other"}})
+	b.post("/orders", acme)
+	b.post("/orders", acme)
+	b.await(2, waybill.Succeeded)
+	b.await(2, waybill.Failed)
+	if accepted.Load() != 2 || gone.Load() != 2 {
+		t.Errorf("the endpoints got %d and %d requests, want one for each of the 2 orders", accepted.Load(), gone.Load())
 	}
 }

@@ -37,9 +37,11 @@ type Options struct {
 	//   - Backoff defaults to a minute, doubling up to 6h: 3 days in all.
 	//   - Flow.PerKey limits each endpoint. Defaults to 2 requests at a time, and 10 a second.
 	waybill.Options
-	// GiveUp is called with the last error before a delivery fails for good, so that you can disable the endpoint and
-	// notify the customer. It can be called more than once, because the delivery stays unfinished if GiveUp returns an
-	// error or the worker is killed. Use [waybill.DeliveryFrom] to get the delivery.
+	// GiveUp is called with the last error before a delivery fails for good, so that you can notify the customer. Don't
+	// disable the endpoint because of one call: it may have rejected only this payload, and be accepting all the others.
+	//
+	// It can be called more than once, because the delivery stays unfinished if GiveUp returns an error or the worker is
+	// killed. Use [waybill.DeliveryFrom] to get the delivery.
 	//
 	// After an error, the request and the call are repeated in 5 minutes. A delivery can fail without a
 	// successful call only in these cases:
@@ -98,7 +100,8 @@ const (
 // On registers a receiver that sends each event to its endpoints. T is as in waybill.On.
 //
 // endpoints returns the ids of the endpoints that get an event. Fire calls it inside its transaction, as for
-// waybill.OnEach. An id is the target of its delivery, so logs and the dashboard show it.
+// waybill.OnEach. An id is the target of its delivery, so logs and the dashboard show it. Include
+// disabled endpoints, or they won't have deliveries that you can retry once they are enabled again.
 //
 // lookup returns an endpoint, or ErrDeleted if it is deleted or disabled. It is called before each request,
 // so a new URL or secret also applies to deliveries that wait.
