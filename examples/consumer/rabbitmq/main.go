@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log"
 	"os"
 	"os/signal"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	amqp "github.com/rabbitmq/amqp091-go"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/examples/consumer/internal/shop"
@@ -35,29 +33,13 @@ func main() {
 	}
 }
 
-// consume reconnects until ctx ends, because amqp091 doesn't do that by itself.
 func consume(ctx context.Context, w *worker.Worker, queues []string) error {
-	for ctx.Err() == nil {
-		if err := consumeConnection(ctx, w, queues); err != nil {
-			log.Printf("reconnecting to RabbitMQ: %v", err)
-			time.Sleep(time.Second)
-		}
-	}
-	return nil
-}
-
-func consumeConnection(ctx context.Context, w *worker.Worker, queues []string) error {
-	connection, err := amqp.Dial(os.Getenv("WAYBILL_BACKEND"))
-	if err != nil {
-		return err
-	}
-	defer connection.Close()
-	group, ctx := errgroup.WithContext(ctx)
+	var consumers sync.WaitGroup
 	report := func([]byte) error {
 		log.Print("report written")
 		return nil
 	}
-	group.Go(func() error { return consumeQueue(ctx, connection, "reports", report) })
+	consumers.Go(func() { consumeQueue(ctx, "reports", report) })
 
 	// Add these lines to your own consumer.
 	deliver := func(body []byte) error {
@@ -68,20 +50,38 @@ func consumeConnection(ctx context.Context, w *worker.Worker, queues []string) e
 		return w.Deliver(ctx, message)
 	}
 	for _, queue := range queues {
-		group.Go(func() error { return consumeQueue(ctx, connection, queue, deliver) })
+		consumers.Go(func() { consumeQueue(ctx, queue, deliver) })
 	}
 
-	return group.Wait()
+	consumers.Wait()
+	return nil
 }
 
-// consumeQueue also acknowledges a message whose handler has failed. That is safe for Waybill's messages, because a
+// consumeQueue reconnects until ctx ends, because amqp091 doesn't do that by itself. Running handlers outlive their
+// connection, so that a long one doesn't delay the next connection.
+func consumeQueue(ctx context.Context, queue string, handle func(body []byte) error) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for ctx.Err() == nil {
+		if err := consumeConnection(ctx, queue, &running, handle); err != nil {
+			log.Printf("reconnecting to the queue %s: %v", queue, err)
+			time.Sleep(time.Second)
+		}
+	}
+}
+
+// consumeConnection also acknowledges a message whose handler has failed. That is safe for Waybill's messages, because a
 // relay sends them again, but your own jobs probably need a retry.
-func consumeQueue(ctx context.Context, connection *amqp.Connection, queue string, handle func(body []byte) error) error {
+func consumeConnection(ctx context.Context, queue string, running *sync.WaitGroup, handle func(body []byte) error) error {
+	connection, err := amqp.Dial(os.Getenv("WAYBILL_BACKEND"))
+	if err != nil {
+		return err
+	}
+	defer connection.Close()
 	channel, err := connection.Channel()
 	if err != nil {
 		return err
 	}
-	defer channel.Close()
 	_, err = channel.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-queue-type": "quorum"})
 	if err := errors.Join(err, channel.Qos(shop.Slots, 0, false)); err != nil {
 		return err
@@ -90,7 +90,6 @@ func consumeQueue(ctx context.Context, connection *amqp.Connection, queue string
 	if err != nil {
 		return err
 	}
-	var running sync.WaitGroup
 	for message := range messages {
 		running.Go(func() {
 			if err := errors.Join(handle(message.Body), message.Ack(false)); err != nil {
@@ -98,9 +97,9 @@ func consumeQueue(ctx context.Context, connection *amqp.Connection, queue string
 			}
 		})
 	}
-	running.Wait()
 	if ctx.Err() == nil {
-		return fmt.Errorf("consume %s: the channel has closed", queue)
+		return errors.New("the channel has closed")
 	}
+	running.Wait() // the handlers need the connection for their acknowledgements
 	return nil
 }
