@@ -82,7 +82,7 @@ func (f *Finder) poolOf(ctx context.Context, link *txchain.Link, tx waybill.Tx) 
 	if err != nil {
 		return nil, err
 	}
-	// A receiver's *sql.Tx is from a pool that only exists for receivers, and may not have a connection to spare.
+	// On PostgreSQL, each run of a receiver gets its *sql.Tx from a new pool, which would have to be compared again.
 	receivers, pool := boundTx(ctx)
 	if unwrapped, _ := SQLTx(receivers); unwrapped == given {
 		return pool, nil

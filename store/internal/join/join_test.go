@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,7 +17,8 @@ import (
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/store/mysql"
+	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store/internal/join"
 )
 
 func TestInTxCommitsTheWriteWithTheEvent(t *testing.T) {
@@ -242,20 +244,36 @@ func TestAFailedComparisonIsAnErrorAndIsRepeated(t *testing.T) {
 	})
 }
 
-// With the fewest connections, the pool of the receiver's transaction doesn't have another one for a question.
-func TestAReceiverCanPassOnItsTransactionWhenItsPoolIsFull(t *testing.T) {
+// On PostgreSQL, each run's *sql.Tx is from a new *sql.DB.
+func TestComparesAPoolWithTheStoreOnlyOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setupSQL(t, mysqlKind)
-		options := mysql.Options{MaxConns: 6, Configure: services.MySQLDialer(t)}
-		st, err := mysql.Open(t.Context(), b.database.URL(), b.store.Info().Registry, options)
-		noError(t, err)
-		t.Cleanup(func() { st.Close() })
-		b.store = st
+		var asked questions
+		b := setupSQL(t, stores.Kind{New: func(t testing.TB, opts ...stores.Options) *stores.Database {
+			database := stores.Postgres(t, opts...)
+			config := services.PoolConfig(t, database.URL())
+			config.ConnConfig.Tracer = &asked
+			database.Connect(config)
+			return database
+		}})
 		b.deliverAfterARetry(func(ctx context.Context, tx waybill.Tx) error { return b.book(waybill.WithTx(ctx, tx)) })
 		b.expectBookings(1)
+		if got := asked.Load(); got != 1 {
+			t.Errorf("the store's pool was asked %d times, want once", got)
+		}
 	})
 }
+
+type questions struct{ atomic.Int64 }
+
+func (q *questions) TraceQueryStart(ctx context.Context, _ *pgx.Conn, query pgx.TraceQueryStartData) context.Context {
+	if query.SQL == join.PostgresPlaceSQL {
+		q.Add(1)
+	}
+	return ctx
+}
+
+func (*questions) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) {}
 
 func expectError(t *testing.T, want string, err error) {
 	t.Helper()
