@@ -45,6 +45,7 @@ var cases = []struct {
 	{"rate", bench.rate}, {"new-key", bench.newKey}, {"ordered", bench.orderedKeys}, {"targets", bench.targets},
 	{"one-key", bench.oneKey}, {"blocked", bench.blocked}, {"snapshot", bench.snapshot},
 	{"incoming", bench.incoming}, {"batches", bench.batches}, {"shared-rate", bench.sharedRate},
+	{"inbox", bench.inbox},
 }
 
 // onlyPostgres has the cases that count PostgreSQL's buffers.

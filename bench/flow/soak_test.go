@@ -10,8 +10,8 @@ import (
 )
 
 func TestAllCases(t *testing.T) {
-	t.Run("postgres", func(t *testing.T) { testAllCases(t, "", 101) })
-	t.Run("mysql", func(t *testing.T) { testAllCases(t, "--mysql", 76) })
+	t.Run("postgres", func(t *testing.T) { testAllCases(t, "", 102) })
+	t.Run("mysql", func(t *testing.T) { testAllCases(t, "--mysql", 77) })
 }
 
 func testAllCases(t *testing.T, flags string, figures int) {
