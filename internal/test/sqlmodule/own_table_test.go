@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -39,7 +40,7 @@ func runOutbox(outbox *waybillamqp.Outbox) error {
 	return outbox.Run(ctx)
 }
 
-func moveOldRows(ctx context.Context, pool *pgxpool.Pool, outbox *waybillamqp.Outbox) error {
+func moveOldRows(ctx context.Context, pool *pgxpool.Pool, outbox *waybillamqp.Outbox, idOf func(string) string) error {
 	const take = `WITH moved AS (DELETE FROM outbox WHERE sent_at IS NULL RETURNING *)
 		SELECT id::text, routing_key, body FROM moved ORDER BY moved.id`
 	type row struct {
@@ -53,13 +54,90 @@ func moveOldRows(ctx context.Context, pool *pgxpool.Pool, outbox *waybillamqp.Ou
 			return err
 		}
 		for _, old := range unsent {
-			message := amqp091.Publishing{MessageId: old.ID, ContentType: "application/json", Body: old.Body}
+			message := amqp091.Publishing{MessageId: idOf(old.ID), ContentType: "application/json", Body: old.Body}
 			if err := outbox.Publish(ctx, tx, "orders", old.Key, false, false, message); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// rowID is the MessageId of a poller that has used the ids of its rows.
+func rowID(id string) string { return id }
+
+// Two services have the same row ids, and their pollers have sent the first five rows without marking them.
+func TestOldRowsOfTwoServices(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		idOf        func(string) string
+		ids, events int
+	}{
+		"pollers with ids":    {rowID, 20, 40},
+		"pollers without ids": {func(string) string { return "" }, 40, 50}, // nobody can recognize those copies
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			check := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			broker := services.RabbitMQ(t)
+			conn := must(amqp091.Dial(broker))
+			defer conn.Close()
+			channel := must(conn.Channel())
+			check(channel.ExchangeDeclare("orders", "topic", true, false, false, false, nil))
+			must(channel.QueueDeclare("placed", true, false, false, false, nil))
+			check(channel.QueueBind("placed", "#", "orders", false, nil))
+			open := func() (*pgxpool.Pool, *postgres.Store) {
+				pool := services.Pool(t, services.Postgres(t))
+				must(postgres.Migrate(ctx, pool))
+				return pool, must(postgres.Open(ctx, pool, waybill.NewRegistry(), postgres.Options{Timeout: time.Minute}))
+			}
+			var running sync.WaitGroup
+			defer running.Wait()
+			defer stop()
+			for _, service := range []string{"shop", "warehouse"} {
+				pool, st := open()
+				must(pool.Exec(ctx, `CREATE TABLE outbox AS SELECT id, 'order.placed' AS routing_key,
+					to_jsonb('`+service+` ' || id) AS body, NULL::timestamptz AS sent_at FROM generate_series(1, 20) AS id`))
+				for id := 1; id <= 5; id++ {
+					sent := amqp091.Publishing{MessageId: c.idOf(fmt.Sprint(id)), Body: fmt.Appendf(nil, `"%s %d"`, service, id)}
+					check(channel.Publish("orders", "order.placed", false, false, sent))
+				}
+				outbox := must(waybillamqp.NewOutbox(st, broker))
+				check(moveOldRows(ctx, pool, outbox, c.idOf))
+				running.Go(func() { _ = outbox.Run(ctx) })
+				poll.Until(t, "the rows are published", func() (done bool) {
+					check(pool.QueryRow(ctx, "SELECT count(*) = 0 FROM waybill.delivery").Scan(&done))
+					return done
+				})
+			}
+			check(channel.Publish("orders", "last", false, false, amqp091.Publishing{Body: []byte("null")}))
+			pool, st := open()
+			ids := map[string]bool{}
+			inbox := must(waybillamqp.NewInbox(st, broker, "placed", func(message amqp091.Delivery) (any, error) {
+				ids[message.MessageId] = true
+				return waybill.Event{Name: message.RoutingKey, Payload: message.Body}, nil
+			}))
+			running.Go(func() { _ = inbox.Run(ctx) })
+			var last, events int
+			poll.Until(t, "the last message is stored", func() bool {
+				const count = "SELECT count(*) FILTER (WHERE name = 'last'), count(*) FILTER (WHERE name <> 'last') FROM waybill.event"
+				check(pool.QueryRow(ctx, count).Scan(&last, &events))
+				return last > 0
+			})
+			stop()
+			running.Wait()
+			delete(ids, "")
+			if len(ids) != c.ids || events != c.events {
+				t.Errorf("%d different ids and %d events, want %d and %d", len(ids), events, c.ids, c.events)
+			}
+		})
+	}
 }
 
 // asPublisher is a variable that makes TestReplaceOwnTable run the Outbox, in a second process.
@@ -117,12 +195,12 @@ func TestReplaceOwnTable(t *testing.T) {
 	proxy, toBroker := countingProxy(t, broker)
 	pool, outbox := open(database+"&pool_max_conns=1&application_name=web", proxy)
 	must(db.Exec("INSERT INTO outbox (id, routing_key, body) VALUES (13, repeat('k', 256), '13')"))
-	if moveOldRows(ctx, pool, outbox) == nil || count("outbox") != 13 || count("waybill.delivery") != 0 {
+	if moveOldRows(ctx, pool, outbox, rowID) == nil || count("outbox") != 13 || count("waybill.delivery") != 0 {
 		t.Fatal("a row that Publish refuses must leave both tables as they were")
 	}
 	must(db.Exec("DELETE FROM outbox WHERE id = 13"))
 	for range 2 { // the second call finds nothing
-		check(moveOldRows(ctx, pool, outbox))
+		check(moveOldRows(ctx, pool, outbox, rowID))
 	}
 	if unsent, moved := count("outbox WHERE sent_at IS NULL"), count("waybill.delivery"); unsent != 0 || moved != 10 {
 		t.Fatalf("%d rows are left and %d are moved, want 0 and 10", unsent, moved)
