@@ -5,6 +5,7 @@ package manual_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 	"regexp"
@@ -59,8 +60,10 @@ func openStore(ctx context.Context, driver, address string, reg *waybill.Registr
 		st, err = postgres.NewFromURL(address, reg)
 	case "mysql":
 		st, err = mysql.New(address, reg)
-	default:
+	case "sqlite":
 		return sqlite.Open(ctx, address, reg, sqlite.Options{StandardTimes: true}) // migrates by itself
+	default:
+		err = fmt.Errorf("unknown driver %q", driver)
 	}
 	if err != nil {
 		return nil, err
@@ -155,6 +158,9 @@ func TestTheOrderAndItsEventCommitTogether(t *testing.T) {
 func TestOpenEitherDatabase(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "port_system_test.go", "asynq-details.md", "## If your program supports several databases")
+	if _, err := openStore(t.Context(), "pgx", filepath.Join(t.TempDir(), "shop.db"), waybill.NewRegistry()); err == nil {
+		t.Error("an unknown driver has opened a store")
+	}
 	for driver, address := range map[string]string{
 		"postgres": services.Postgres(t), "mysql": services.MySQL(t), "sqlite": filepath.Join(t.TempDir(), "shop.db"),
 	} {
