@@ -17,13 +17,14 @@ import (
 // and tasks. It is safe for concurrent use, but a transaction isn't, so don't pass a context that has one to other
 // goroutines. If you use database/sql, see package [sqltx].
 //
-// The transaction can come from [DB.InTx], from [waybill.WithTx], or from the [waybill.OnTx] receiver that is running.
-// DB ignores transactions on other databases, or with another search_path. To find out whether another pool uses the same
-// database, it briefly opens one more connection for each of them, once. A pgx.Tx that didn't come straight from a pool,
-// such as a savepoint, is judged by its connection settings.
+// DB uses a transaction from its own pool, which [DB.InTx] or [waybill.WithTx] has added to the context, so wrap one pool
+// for each database. DB ignores another pool's InTx. It also ignores another pool's transaction from WithTx, unless both
+// databases have the same name: then it returns an error. Some transactions don't show their pool, such as savepoints,
+// and DB uses those if they have its pool's host, database, user and parameters.
 //
-// If DB can't use a transaction on its database, such as a *sql.Tx, it returns an error instead of running the statement
-// outside it. To run outside all transactions on purpose, pass waybill.WithTx(ctx, nil).
+// In a [waybill.OnTx] receiver, DB uses the receiver's transaction, with the role and settings of the store. That has to
+// be a pgx.Tx, on the same server and with the same search_path, or DB returns an error. It ignores a receiver on a
+// database with another name. To run outside all transactions on purpose, pass waybill.WithTx(ctx, nil).
 //
 // [sqltx]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqltx
 type DB struct {
@@ -34,7 +35,7 @@ type DB struct {
 // NewDB wraps a pool. It doesn't connect.
 func NewDB(pool *pgxpool.Pool) *DB {
 	own := pgxPool{pool}
-	return &DB{pool: pool, finder: join.Finder{Pool: own, Accept: acceptPgx, PoolOf: own.poolOf}}
+	return &DB{pool: pool, finder: join.Finder{Pool: own, Accept: acceptPgx, IsOwnPgx: own.owns}}
 }
 
 func acceptPgx(tx waybill.Tx) error {
@@ -47,7 +48,7 @@ func acceptPgx(tx waybill.Tx) error {
 // InTx runs f in a transaction, and commits unless f returns an error or panics. It adds the transaction to f's context
 // as [waybill.WithTx] does, so the Outboxes use it too, and you can pass [waybill.TxFrom] to Fire.
 //
-// If ctx already has a transaction on this database, f becomes part of that one, and a savepoint undoes its writes if it
+// If ctx already has such a transaction, f becomes part of that one, and a savepoint undoes its writes if it
 // fails. To choose an isolation level, begin the transaction yourself and call waybill.WithTx.
 func (db *DB) InTx(ctx context.Context, f func(ctx context.Context) error) error {
 	outer, err := db.txFrom(ctx)
@@ -61,7 +62,7 @@ func (db *DB) InTx(ctx context.Context, f func(ctx context.Context) error) error
 		_, err := outer.Exec(ctx, statement)
 		return err
 	}
-	return db.finder.Nest(ctx, outer, exec, f)
+	return db.finder.Nest(ctx, join.Outer{Tx: outer, Exec: exec, Rollback: outer.Rollback}, f)
 }
 
 // Exec is like [pgxpool.Pool.Exec].

@@ -11,7 +11,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
@@ -71,7 +70,7 @@ func (o *operations) transaction(ctx context.Context, txType string, f txFunc) e
 		in.tx.state = tx.state
 		in.tx.explain = func(ctx context.Context, err error) error { return o.explainTx(ctx, tx, began, err) }
 		if handle, ok := tx.handle.(pgx.Tx); ok {
-			in.tx.handle = receiverTx{handle, handle.Conn().PgConn().Conn(), o.pool}
+			in.tx.handle = receiverTx{handle, handle.Conn().PgConn().Conn()}
 		}
 	} else if handle, ok := tx.handle.(pgx.Tx); ok && relayed.From(ctx).OwnTransaction {
 		in.tx.handle = ownTx{handle, in}
@@ -334,7 +333,6 @@ func (tx ownTx) AfterCommit(f func()) { tx.in.afterCommit(f) }
 type receiverTx struct {
 	pgx.Tx
 	socket net.Conn
-	pool   *pgxpool.Pool
 }
 
 func (tx receiverTx) Disconnect() error { return tx.socket.Close() }

@@ -11,7 +11,6 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store/internal/join"
 )
 
@@ -19,12 +18,16 @@ import (
 // place of the pool, or to the function New that sqlc generates. It is safe for concurrent use, but a transaction isn't,
 // so don't pass a context that has one to other goroutines.
 //
-// The transaction can come from [DB.InTx], from [waybill.WithTx], or from the [waybill.OnTx] receiver that is running.
-// DB ignores transactions on other databases. To find out whether another pool uses the same database, it sends a query
-// to both, once. On SQLite, each pool counts as a separate database.
+// DB uses a transaction from its own pool, which [DB.InTx] or [waybill.WithTx] has added to the context, so wrap one pool
+// for each database. On SQLite, that has to be the store's. DB ignores another pool's InTx. It also ignores another
+// pool's transaction from WithTx, unless both databases have the same name: then it returns an error.
 //
-// If DB can't use a transaction on its database, such as a pgx.Tx, it returns an error instead of running the statement
-// outside it. To run outside all transactions on purpose, pass waybill.WithTx(ctx, nil).
+// In a [waybill.OnTx] receiver, DB uses the receiver's transaction, with the role and settings of the store. That has to
+// be a *sql.Tx, on the same server and with the same search_path, or DB returns an error. It ignores a receiver on a
+// database with another name. To run outside all transactions on purpose, pass waybill.WithTx(ctx, nil).
+//
+// Don't give a DB to GORM as its connection. GORM can't begin transactions on it, and would save a record and its
+// associations without one.
 type DB struct {
 	pool   *sql.DB
 	finder join.Finder
@@ -38,14 +41,20 @@ func NewDB(pool *sql.DB) *DB {
 		}
 		return nil
 	}
-	poolOf := func(tx waybill.Tx) (port.Pool, error) { return nil, accept(tx) }
-	return &DB{pool: pool, finder: join.Finder{Pool: join.SQLPool{DB: pool}, Accept: accept, PoolOf: poolOf}}
+	own := join.SQLPool{DB: pool}
+	isOwnPgx := func(_ context.Context, tx waybill.Tx) (bool, error) {
+		if own.HasDriver("mysql") || own.HasDriver("sqlite") {
+			return false, nil
+		}
+		return false, accept(tx)
+	}
+	return &DB{pool: pool, finder: join.Finder{Pool: own, Accept: accept, IsOwnPgx: isOwnPgx}}
 }
 
 // InTx runs f in a transaction, and commits unless f returns an error or panics. It adds the transaction to f's context
 // as [waybill.WithTx] does, so the Outboxes use it too, and you can pass [waybill.TxFrom] to Fire.
 //
-// If ctx already has a transaction on this database, f becomes part of that one, and a savepoint undoes its writes if it
+// If ctx already has such a transaction, f becomes part of that one, and a savepoint undoes its writes if it
 // fails. To choose an isolation level, begin the transaction yourself and call waybill.WithTx.
 func (db *DB) InTx(ctx context.Context, f func(ctx context.Context) error) error {
 	outer, err := db.txFrom(ctx)
@@ -57,7 +66,8 @@ func (db *DB) InTx(ctx context.Context, f func(ctx context.Context) error) error
 			_, err := outer.ExecContext(ctx, statement)
 			return err
 		}
-		return db.finder.Nest(ctx, waybill.FromSQL(outer), exec, f)
+		rollback := func(context.Context) error { return outer.Rollback() }
+		return db.finder.Nest(ctx, join.Outer{Tx: waybill.FromSQL(outer), Exec: exec, Rollback: rollback}, f)
 	}
 	tx, err := db.pool.BeginTx(ctx, nil)
 	if err != nil {

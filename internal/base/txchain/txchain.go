@@ -10,7 +10,7 @@ import "context"
 type Link struct {
 	context.Context
 	Tx   any // a waybill.Tx; nil hides all outer transactions
-	Pool any // the port.Pool that Tx is from, if that is known
+	Pool any // the port.Pool of the wrapper whose InTx has added Tx
 	// ForTargets is set if Waybill has added the transaction, for targets functions to read from.
 	ForTargets bool
 }

@@ -24,9 +24,6 @@ type comparison struct {
 
 // locate returns the places of the wrapper's pool and another one. They are only good for comparing with each other.
 func (f *Finder) locate(ctx context.Context, pool port.Pool) (own, other port.Place, err error) {
-	if pool == f.Pool {
-		return own, other, nil
-	}
 	c := f.comparisonWith(pool)
 	select {
 	case <-c.done:
@@ -39,7 +36,7 @@ func (f *Finder) locate(ctx context.Context, pool port.Pool) (own, other port.Pl
 	case <-ctx.Done():
 		return own, other, context.Cause(ctx)
 	case <-time.After(waitForPlaces):
-		return own, other, fmt.Errorf("%w: no answer within %s: check that both pools have a free connection",
+		return own, other, fmt.Errorf("%w: no answer within %s: check that both pools, and any pooler, have a free connection",
 			errCompare, waitForPlaces)
 	}
 }
@@ -70,6 +67,10 @@ func (f *Finder) compare(pool port.Pool, c *comparison) {
 	}
 	if err != nil {
 		c.err = fmt.Errorf("%w: %w", errCompare, err)
+	}
+	// A restart between the two answers makes one server look like two, so ask again before the next refusal.
+	isConclusive := c.own == c.other || c.own.Database != c.other.Database
+	if err != nil || !isConclusive {
 		f.comparisons.Delete(pool)
 	}
 }

@@ -2,6 +2,7 @@ package join_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -19,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store/internal/join"
+	"github.com/waybill-go/waybill/store/sqltx"
 )
 
 func TestInTxCommitsTheWriteWithTheEvent(t *testing.T) {
@@ -60,6 +62,28 @@ func TestAFailedNestedInTxOnlyUndoesItsOwnWrites(t *testing.T) {
 		}))
 		b.expectBookings(1)
 	})
+}
+
+// ROLLBACK has the effect of a deadlock in MySQL, or of an interrupted write in SQLite.
+func TestNothingCommitsAfterANestedInTxHasLostTheTransaction(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, database *stores.Database) {
+		b := setupSQL(t, stores.Kind{New: func(testing.TB, ...stores.Options) *stores.Database { return database }})
+		db := sqltx.NewDB(database.SQL())
+		err := db.InTx(t.Context(), func(ctx context.Context) error {
+			noError(t, b.book(ctx))
+			expectError(t, "outer transaction has been rolled back", db.InTx(ctx, thenFail(func(ctx context.Context) error {
+				_, err := db.ExecContext(ctx, "ROLLBACK")
+				return err
+			})))
+			_ = b.book(ctx)
+			return nil
+		})
+		if err == nil {
+			t.Error("InTx has reported a success")
+		}
+		b.expectBookings(0)
+	}, stores.Options{Shared: true})
 }
 
 func TestUsesTheTransactionOfWithTx(t *testing.T) {
@@ -124,6 +148,21 @@ func TestAReceiversWriteHappensOnce(t *testing.T) {
 	})
 }
 
+func TestAReceiversTransactionInANewContextIsNotIgnored(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		b := newTenant()
+		want := 1
+		b.deliverAfterARetry(func(_ context.Context, tx waybill.Tx) error {
+			if err := b.book(waybill.WithTx(context.Background(), tx)); err != nil {
+				expectError(t, "another pool", err)
+				want = 0
+			}
+			return nil
+		})
+		b.expectBookings(want)
+	})
+}
+
 func TestATargetsFunctionCanRead(t *testing.T) {
 	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
 		b := newTenant()
@@ -146,15 +185,18 @@ func TestATargetsFunctionCanRead(t *testing.T) {
 	})
 }
 
-func TestUsesTheTransactionOfAnotherPoolOnTheSameDatabase(t *testing.T) {
+func TestASecondPoolOnTheSameDatabase(t *testing.T) {
 	t.Parallel()
 	check := func(b *testBundle, second wrapper) {
-		expectRefused(b.t, b.inTx(b.t.Context(), thenFail(second.book)))
 		tx, rollBack := b.begin()
-		noError(b.t, second.book(waybill.WithTx(b.t.Context(), tx)))
+		expectError(b.t, "use one pool for both", second.book(waybill.WithTx(b.t.Context(), tx)))
 		rollBack()
-		b.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return second.book(ctx) })
-		b.expectBookings(1)
+		b.deliverAfterARetry(func(ctx context.Context, tx waybill.Tx) error {
+			return errors.Join(second.book(ctx), second.book(waybill.WithTx(ctx, tx)))
+		})
+		b.expectBookings(2)
+		expectRefused(b.t, b.inTx(b.t.Context(), thenFail(second.book))) // it could be another tenant's pool
+		b.expectBookings(3)
 	}
 	bubble.Run(t, "pgx", func(t *testing.T) {
 		b := setupPgx(t)
@@ -172,9 +214,9 @@ func TestTenantsWithTheirOwnSchemasStayApart(t *testing.T) {
 		b := setupPgx(t)
 		b.database.Exec(`CREATE SCHEMA acme; CREATE TABLE acme.booking (id integer)`)
 		config := services.PoolConfig(t, b.database.URL())
-		config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		config.PrepareConn = func(ctx context.Context, conn *pgx.Conn) (bool, error) {
 			_, err := conn.Exec(ctx, `SET search_path = acme`)
-			return err
+			return true, err
 		}
 		pool, err := pgxpool.NewWithConfig(t.Context(), config)
 		noError(t, err)
@@ -182,13 +224,13 @@ func TestTenantsWithTheirOwnSchemasStayApart(t *testing.T) {
 		acme := wrapPgx(t, pool)
 
 		tx, rollBack := b.begin()
-		noError(t, acme.book(waybill.WithTx(t.Context(), tx)))
+		expectError(t, "its own pool's InTx", acme.book(waybill.WithTx(t.Context(), tx)))
 		rollBack()
 		noError(t, b.inTx(t.Context(), acme.book))
 		b.expectReceiverFails("search_path", acme.book)
 		b.expectBookings(0)
-		if n, err := acme.count(t.Context()); n != 2 || err != nil {
-			t.Errorf("the tenant has %d bookings (%v), want 2", n, err)
+		if n, err := acme.count(t.Context()); n != 1 || err != nil {
+			t.Errorf("the tenant has %d bookings (%v), want 1", n, err)
 		}
 	})
 }
@@ -204,7 +246,7 @@ func TestASavepointIsJudgedByItsSettings(t *testing.T) {
 		noError(t, b.book(ctx))
 		noError(t, other.book(ctx))
 		_, asAnotherRole := services.PostgresRole(t, b.database.URL())
-		expectError(t, "settings differ", wrapPgx(t, services.Pool(t, asAnotherRole)).book(ctx))
+		expectError(t, "another pool", wrapPgx(t, services.Pool(t, asAnotherRole)).book(ctx))
 		rollBack()
 		b.expectBookings(0)
 		other.expectBookings(1)
@@ -216,13 +258,14 @@ func TestRefusesTheOtherDriversTransaction(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupPgx(t)
 		viaSQL := wrapSQL(t, b.database.SQL())
-		expectError(t, "needs a *sql.Tx", b.inTx(t.Context(), viaSQL.book))
-		expectError(t, "needs a pgx.Tx", viaSQL.inTx(t.Context(), b.book))
+		ofPgx, _ := b.begin()
+		ofSQL, _ := viaSQL.begin()
+		expectError(t, "needs a *sql.Tx", viaSQL.book(waybill.WithTx(t.Context(), ofPgx)))
+		expectError(t, "needs a pgx.Tx", b.book(waybill.WithTx(t.Context(), ofSQL)))
+		_, err := b.count(waybill.WithTx(t.Context(), ofSQL))
+		expectError(t, "needs a pgx.Tx", err)
+		noError(t, setupSQL(t, mysqlKind).book(waybill.WithTx(t.Context(), ofPgx)))
 		b.expectReceiverFails("needs a *sql.Tx", func(ctx context.Context) error { _, err := viaSQL.count(ctx); return err })
-		expectError(t, "needs a pgx.Tx", viaSQL.inTx(t.Context(), func(ctx context.Context) error {
-			_, err := b.count(ctx)
-			return err
-		}))
 		b.expectBookings(0)
 	})
 }
@@ -236,11 +279,11 @@ func TestAFailedComparisonIsAnErrorAndIsRepeated(t *testing.T) {
 		taken, err := pool.Conn(t.Context())
 		noError(t, err)
 		second := wrapSQL(t, pool)
-		expectError(t, "free connection", b.inTx(t.Context(), second.book))
+		b.expectReceiverFails("free connection", second.book)
 		time.Sleep(time.Hour)
 		noError(t, taken.Close())
-		expectRefused(t, b.inTx(t.Context(), thenFail(second.book)))
-		b.expectBookings(0)
+		b.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return second.book(ctx) })
+		b.expectBookings(1)
 	})
 }
 

@@ -17,13 +17,18 @@ func (f *Finder) With(ctx context.Context, tx waybill.Tx) context.Context {
 
 const undoTimeout = 10 * time.Second
 
-// Nest is InTx inside the transaction tx, in which exec runs a statement. Without the savepoint, a caller that handles
-// the error of run would commit half of its writes.
-func (f *Finder) Nest(
-	ctx context.Context, tx waybill.Tx, exec func(context.Context, string) error, run func(context.Context) error,
-) (err error) {
+// Outer is the transaction around a nested InTx.
+type Outer struct {
+	Tx       waybill.Tx
+	Exec     func(ctx context.Context, statement string) error
+	Rollback func(context.Context) error
+}
+
+// Nest is InTx inside another transaction. Without the savepoint, a caller that handles the error of run would commit
+// half of its writes.
+func (f *Finder) Nest(ctx context.Context, outer Outer, run func(context.Context) error) (err error) {
 	savepoint := fmt.Sprint("SAVEPOINT waybill_nested_", depth(ctx)) // MySQL would replace an outer one of the same name
-	if err := exec(ctx, savepoint); err != nil {
+	if err := outer.Exec(ctx, savepoint); err != nil {
 		return fmt.Errorf("begin a nested transaction: %w", err)
 	}
 	isReleased := false
@@ -33,18 +38,20 @@ func (f *Finder) Nest(
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
-		undoErr := exec(ctx, "ROLLBACK TO "+savepoint)
+		undoErr := outer.Exec(ctx, "ROLLBACK TO "+savepoint)
 		if undoErr == nil {
-			undoErr = exec(ctx, "RELEASE "+savepoint)
+			undoErr = outer.Exec(ctx, "RELEASE "+savepoint)
 		}
 		if undoErr != nil {
-			err = errors.Join(err, fmt.Errorf("roll back a nested transaction: %w", undoErr))
+			// After a deadlock, MySQL has dropped the earlier writes, and would commit each later one on its own.
+			_ = outer.Rollback(ctx)
+			err = errors.Join(err, fmt.Errorf("the outer transaction has been rolled back too: %w", undoErr))
 		}
 	}()
-	if err := run(f.With(ctx, tx)); err != nil {
+	if err := run(f.With(ctx, outer.Tx)); err != nil {
 		return err
 	}
-	if err := exec(ctx, "RELEASE "+savepoint); err != nil {
+	if err := outer.Exec(ctx, "RELEASE "+savepoint); err != nil {
 		return fmt.Errorf("end a nested transaction: %w", err)
 	}
 	isReleased = true

@@ -3,7 +3,6 @@ package join
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -24,7 +23,7 @@ type SQLPool struct{ DB *sql.DB }
 
 func (p SQLPool) Locate(ctx context.Context) (place port.Place, err error) {
 	// A pool for SQLite often has a single connection, so it can't be asked. A program should only have one for each file.
-	if strings.Contains(strings.ToLower(fmt.Sprintf("%T", p.DB.Driver())), "sqlite") {
+	if p.HasDriver("sqlite") {
 		return port.Place{Database: fmt.Sprintf("SQLite pool %p", p.DB)}, nil
 	}
 	tx, err := p.DB.BeginTx(ctx, nil) // a proxy could send a plain query to a replica
@@ -44,6 +43,11 @@ func (p SQLPool) Locate(ctx context.Context) (place port.Place, err error) {
 	return place, err
 }
 
+// HasDriver goes by the type's name, so that this package doesn't link the drivers. It doesn't see through a wrapper.
+func (p SQLPool) HasDriver(name string) bool {
+	return strings.Contains(strings.ToLower(fmt.Sprintf("%T", p.DB.Driver())), name)
+}
+
 // isOfSQL reports whether tx is from waybill.FromSQL.
 func isOfSQL(tx waybill.Tx) bool {
 	_, wraps := tx.(interface{ SQLConn() any })
@@ -52,14 +56,6 @@ func isOfSQL(tx waybill.Tx) bool {
 
 // SQLTx returns the *sql.Tx that waybill.FromSQL was given.
 func SQLTx(tx waybill.Tx) (*sql.Tx, error) { return rows.SQLTx(tx, "database/sql") }
-
-func poolOfSQL(tx *sql.Tx) (port.Pool, error) {
-	db := Field[sql.DB](tx)
-	if db == nil {
-		return nil, errors.New("the *sql.Tx doesn't show which pool it is from: begin it with InTx")
-	}
-	return SQLPool{db}, nil
-}
 
 // Field returns the field of type *T in a struct, or nil. The drivers' transactions know their pools, but don't have a
 // method that returns them.
