@@ -195,3 +195,26 @@ func TestInboxStopsCleanly(t *testing.T) {
 	b.start(inbox.Run)
 	b.wantOrders(span(1, 2000)...)
 }
+
+// stopping cancels the context of Run just before each transaction.
+type stopping struct {
+	store.Store
+	cancel func()
+}
+
+func (s stopping) FireAll(ctx context.Context, events ...any) ([]int64, error) {
+	s.cancel()
+	return s.Store.FireAll(ctx, events...)
+}
+
+func TestInboxFinishesItsTransactionAtAStop(t *testing.T) {
+	b := postgresBilling(t)
+	b.publish("orders", orderMessage("", 1))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	wantNoError(t, b.inbox(stopping{b.open(), cancel}, "orders", toOrder).Run(ctx))
+	if n := b.db.Count("event"); n != 1 {
+		t.Errorf("%d events, want 1", n)
+	}
+	b.wantSettled(cancel)
+}

@@ -51,7 +51,6 @@ func TestInboxTellsMessagesWithTheSameIDApart(t *testing.T) {
 		b.publish("orders", slices.Concat(messages, messages, []amqp091.Publishing{orderMessage("", 8), orderMessage("", 8), orderMessage("", 9)})...)
 		stop := b.start(b.inbox(st, "orders", toOrder).Run)
 		b.wantOrders(1, 2, 1, 1, 3, 4, 5, 6, 7, 8, 8, 9)
-		b.log.Want(b, 1, "WARN", "doesn't have a MessageId")
 
 		b.declare("audit", nil) // one message in two queues
 		b.start(b.inbox(st, "audit", toOrder).Run)
@@ -61,6 +60,7 @@ func TestInboxTellsMessagesWithTheSameIDApart(t *testing.T) {
 		wantNoError(b, b.channel.Publish("amq.fanout", "", false, false, orderMessage("10", 10)))
 		poll.Until(b, "both inboxes store the message", func() bool { return b.db.Count("event") == 14 })
 		b.wantSettled(stop)
+		b.log.Want(b, 1, "WARN", "doesn't have a MessageId")
 	})
 }
 
