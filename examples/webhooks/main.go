@@ -26,9 +26,11 @@ import (
 	"github.com/waybill-go/waybill/worker/webhooks"
 )
 
+// Without AUTOINCREMENT, a new endpoint could get the id of a deleted one, and with it another customer's orders.
 const schema = `
 CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, customer TEXT);
-CREATE TABLE IF NOT EXISTS endpoints (id INTEGER PRIMARY KEY, customer TEXT, url TEXT, secret TEXT, disabled_for TEXT)`
+CREATE TABLE IF NOT EXISTS endpoints (
+	id INTEGER PRIMARY KEY AUTOINCREMENT, customer TEXT, url TEXT, secret TEXT, disabled_for TEXT)`
 
 // OrderPlaced is the body of a request.
 type OrderPlaced struct {

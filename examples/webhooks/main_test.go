@@ -139,6 +139,29 @@ func TestARetrySendsTheOrdersThatADisabledEndpointHasMissed(t *testing.T) {
 	}
 }
 
+func TestANewEndpointDoesNotGetTheOrdersOfADeletedOne(t *testing.T) {
+	b := setup(t)
+	b.addEndpoint(false)
+	b.exec("UPDATE endpoints SET disabled_for = 'the customer has left'")
+	b.post("/orders", acme)
+	b.await(1, waybill.Failed)
+	b.exec("DELETE FROM endpoints")
+	accepted := b.addEndpoint(false)
+	b.retry(waybill.Failed)
+	poll.Until(t, "the retry to end", func() bool {
+		found, err := b.store.Deliveries(b.Context(), store.Filter{})
+		return err == nil && len(found) == 1 && (found[0].Status == waybill.Failed || found[0].Status == waybill.Succeeded)
+	})
+	if accepted.Load() != 0 {
+		t.Errorf("the new endpoint got %d orders of the old one", accepted.Load())
+	}
+
+	filter := store.Filter{Receiver: "webhooks", Target: "1", Status: waybill.Failed}
+	if dismissed, _, err := ops.Cancel(b.Context(), b.store, filter, ops.Action{By: "test"}); dismissed != 1 || err != nil {
+		t.Errorf("the advised command has dismissed %d failures: %v", dismissed, err)
+	}
+}
+
 func TestCustomersGetTheirOwnOrders(t *testing.T) {
 	b := setup(t)
 	var secret atomic.Value

@@ -101,7 +101,8 @@ const (
 //
 // endpoints returns the ids of the endpoints that get an event. Fire calls it inside its transaction, as for
 // waybill.OnEach. An id is the target of its delivery, so logs and the dashboard show it. Include
-// disabled endpoints, or they won't have deliveries that you can retry once they are enabled again.
+// disabled endpoints, or they won't have deliveries that you can retry once they are enabled again. Never reuse the id
+// of a deleted endpoint, because the new one would get its deliveries.
 //
 // lookup returns an endpoint, or ErrDeleted if it is deleted or disabled. It is called before each request,
 // so a new URL or secret also applies to deliveries that wait.

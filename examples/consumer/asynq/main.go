@@ -44,6 +44,7 @@ func consume(ctx context.Context, w *worker.Worker, queues []string) error {
 	})
 
 	// Add these lines to your own server.
+	config.TaskCheckInterval = 20 * time.Millisecond // with Asynq's second, a limited receiver only gets one burst a second
 	for _, queue := range queues {
 		config.Queues[queue] = 1
 	}

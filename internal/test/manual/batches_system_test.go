@@ -61,6 +61,9 @@ func declareAlbums(reg *waybill.Registry, resize func(context.Context, PhotoAdde
 			}
 			missing = append(missing, fmt.Sprintf("photo %d: %s", added.Photo, failure.Error))
 		}
+		if result.Cancelled > 0 { // Failures doesn't list these, or the failures that an operator has dismissed
+			missing = append(missing, fmt.Sprint(result.Cancelled, " cancelled photos"))
+		}
 		return publish(ctx, resized.Album, missing)
 	})
 }
@@ -190,6 +193,24 @@ func TestAlbumIsPublishedAfterAnOutage(t *testing.T) {
 	st, tx := waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)
 	noError(t, addAlbum(t.Context(), st, tx, 1, 7, 8))
 	ran.deliver(t, st, "publish later publish")
+}
+
+func TestAlbumMentionsCancelledPhotos(t *testing.T) {
+	t.Parallel()
+	var missing []string
+	reg := waybill.NewRegistry()
+	declareAlbums(reg, func(context.Context, PhotoAdded) error { return nil }, func(_ context.Context, _ int64, photos []string) error {
+		missing = photos
+		return nil
+	})
+	st, tx := waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)
+	noError(t, addAlbum(t.Context(), st, tx, 1, 7, 8))
+	_, _, err := ops.Cancel(t.Context(), st, store.Filter{Receiver: "photo.resize"}, ops.Action{By: "ann"})
+	noError(t, err)
+	waybilltest.Deliver(t, st)
+	if len(missing) != 1 || missing[0] != "2 cancelled photos" {
+		t.Errorf("the album was published without %q", missing)
+	}
 }
 
 func TestLargeBatchWaitsForAPageThatCannotBeRead(t *testing.T) {

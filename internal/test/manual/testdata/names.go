@@ -73,8 +73,8 @@ import (
 )
 
 type OrderPlaced struct {
-	ID         int64
-	Email, SKU string
+	ID                   int64
+	Customer, Email, SKU string
 }
 
 type (

@@ -40,9 +40,10 @@ func declareImport(reg *waybill.Registry, importPage pageFunc) {
 		if err != nil {
 			return err
 		}
-		const checkpoint = "UPDATE job SET done = done + 1, imported = imported + $1 WHERE id = $2"
-		if _, err := tx.ExecContext(ctx, checkpoint, imported, due.Job); err != nil {
-			return err
+		const checkpoint = `UPDATE job SET done = done + 1, imported = imported + $1
+			WHERE id = $2 AND done = $3 RETURNING done`
+		if err := tx.QueryRowContext(ctx, checkpoint, imported, due.Job, due.Page).Scan(&done); err != nil {
+			return err // if another event has imported this page meanwhile, this rolls it back
 		}
 		_, err = store.From(ctx).FireAll(ctx, PageDue{Job: due.Job, Page: due.Page + 1})
 		return err
@@ -187,6 +188,25 @@ func TestLongJobRepeatsAPageThatLosesItsConnection(t *testing.T) {
 		b := setup(t, db, reg)
 		b.startJob(db, 30)
 		time.Sleep(time.Minute)
+		b.wantJob(wholeJob)
+	})
+}
+
+// An operator has fired a page again, and both events run at the same time.
+func TestLongJobImportsAPageWithTwoEventsOnce(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		reg := waybill.NewRegistry()
+		declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
+			time.Sleep(time.Second)
+			return writePage(ctx, tx, page)
+		})
+		db := stores.Postgres(t, shared)
+		createJobTables(db)
+		b := setup(t, db, reg)
+		b.startJob(db, 30)
+		must(b.store.FireAll(b.Context(), PageDue{Job: "products.csv"}))
+		time.Sleep(2 * time.Minute)
 		b.wantJob(wholeJob)
 	})
 }
