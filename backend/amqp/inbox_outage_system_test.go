@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -217,4 +218,33 @@ func TestInboxFinishesItsTransactionAtAStop(t *testing.T) {
 		t.Errorf("%d events, want 1", n)
 	}
 	b.wantSettled(cancel)
+}
+
+func TestInboxWaitsForTheRightToWrite(t *testing.T) {
+	b := postgresBilling(t)
+	role, address := services.PostgresRole(t, b.db.URL())
+	exec := func(statements string) {
+		services.PostgresExec(t, b.db.URL(), strings.ReplaceAll(statements, "@role", role))
+	}
+	exec(`GRANT USAGE ON SCHEMA waybill TO @role; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO @role;
+		GRANT ALL ON ALL SEQUENCES IN SCHEMA waybill TO @role`)
+	stop := b.start(b.inbox(b.openAt(address, time.Minute), "orders", toOrder).Run)
+	b.awaitConsumers(1)
+
+	exec("REVOKE INSERT ON waybill.delivery FROM @role")
+	b.publish("orders", orderMessages(1, 5)...)
+	b.awaitLog(2, logStuck, "permission denied")
+	exec("GRANT INSERT ON waybill.delivery TO @role")
+	b.wantOrders(span(1, 5)...)
+
+	const disconnect = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE usename = '@role'"
+	exec("ALTER ROLE @role SET default_transaction_read_only = on")
+	exec(disconnect)
+	b.publish("orders", orderMessages(6, 10)...)
+	b.awaitLog(2, logStuck, "read-only")
+	exec("ALTER ROLE @role RESET default_transaction_read_only")
+	exec(disconnect)
+	b.wantOrders(span(1, 10)...)
+	b.wantSettled(stop)
+	b.log.Want(t, 0, "aside", "receiver=")
 }
