@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -67,9 +69,29 @@ func (a *app) makeWayFor(own []*cobra.Command) {
 	}
 }
 
-// named rewrites the commands in a piece of advice, so that they work in this program.
+// named rewrites the commands in a piece of advice, so that they work in this program, and on the same tables.
 func (a *app) named(text string) string {
-	return command.Rename(command.Move(text, a.moved), a.root.Name())
+	return command.Rename(command.Move(text, a.moved), a.root.Name(), a.tableFlags()...)
+}
+
+// tableFlags returns the flags without which an advised command would change other tables. If no variable names a store,
+// a command without --store just fails. The URL can contain a password, so it gets a placeholder.
+func (a *app) tableFlags() (flags []string) {
+	overrides := func(name string) bool {
+		flag := a.root.Flag(name)
+		if flag == nil || !flag.Changed {
+			return false
+		}
+		otherwise := cmp.Or(getenv(variableOf(flag)), flag.DefValue)
+		return otherwise != "" && otherwise != flag.Value.String()
+	}
+	if overrides("store") {
+		flags = append(flags, "--store", "YOUR_DATABASE_URL")
+	}
+	if overrides("namespace") {
+		flags = append(flags, "--namespace", escape.Shell(a.namespace))
+	}
+	return flags
 }
 
 var exampleCommand = regexp.MustCompile(`bridge [\w-]+`)

@@ -41,9 +41,11 @@ const (
 // escape.Shell keeps the names in a command from matching.
 var programName = regexp.MustCompile("(^|`|&& )bridge ")
 
-// Rename replaces "bridge" in the commands of a text by the name of a program.
-func Rename(text, program string) string {
-	return programName.ReplaceAllString(text, "${1}"+strings.ReplaceAll(escape.Shell(program), "$", "$$")+" ")
+// Rename replaces "bridge" in the commands of a text by the name of a program and its global flags, which are
+// already quoted.
+func Rename(text, program string, flags ...string) string {
+	start := strings.Join(append([]string{escape.Shell(program)}, flags...), " ")
+	return programName.ReplaceAllString(text, "${1}"+strings.ReplaceAll(start, "$", "$$")+" ")
 }
 
 var commandName = regexp.MustCompile(programName.String() + `[\w-]+`)
