@@ -17,7 +17,8 @@ func (a *app) leftoversCommand() *cobra.Command {
 		Use:   "leftovers",
 		Short: "Check whether removing Waybill would lose any work",
 		Long: `List the work that you would lose by dropping Waybill's tables, and what to do about it.
-Relays and workers that are still running are listed too, because they can create more.
+Relays and workers that are still running are listed too, because they can create more. Once they
+have stopped, the command looks for missed events in their place, and records any that it finds.
 
 The exit status is 0 only if nothing is left. It is 1 if something is, or if the check fails.
 The command can't tell whether a program will fire more events, so stop firing first.`,
@@ -32,7 +33,10 @@ The command can't tell whether a program will fire more events, so stop firing f
 			if err != nil {
 				return err
 			}
-			if err := printAs(cmd, all, func(out io.Writer) { a.printLeftovers(out, st, all) }); err != nil {
+			for i := range all {
+				all[i].Advice = a.named(all[i].Advice)
+			}
+			if err := printAs(cmd, all, func(out io.Writer) { printLeftovers(out, st, all) }); err != nil {
 				return err
 			}
 			if len(all) > 0 {
@@ -61,7 +65,7 @@ func (a *app) openExistingStore(cmd *cobra.Command) (store.Store, error) {
 	return a.openStore(cmd, 0, mustWrite)
 }
 
-func (a *app) printLeftovers(out io.Writer, st store.Store, all []ops.Leftover) {
+func printLeftovers(out io.Writer, st store.Store, all []ops.Leftover) {
 	database, _ := port.Of(st).Tables().Location()
 	where := printable(fmt.Sprintf("the namespace %s of the database %s", st.Info().Namespace, database))
 	if len(all) == 0 {
@@ -70,6 +74,6 @@ func (a *app) printLeftovers(out io.Writer, st store.Store, all []ops.Leftover) 
 	}
 	fmt.Fprintf(out, "Don't drop the tables yet. This is left in %s:\n", where)
 	for _, left := range all {
-		fmt.Fprintf(out, "\n%s\n  %s\n", printable(left.Text), printable(a.named(left.Advice)))
+		fmt.Fprintf(out, "\n%s\n  %s\n", printable(left.Text), printable(left.Advice))
 	}
 }

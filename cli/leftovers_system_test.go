@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -135,22 +136,72 @@ func (b leavingBundle) deliver(err error) (stop func()) {
 
 var advisedCommand = regexp.MustCompile("`bridge ([^`]+)`")
 
-// giveUp runs the commands of the advice for each leftover, apart from a retry.
+var advisedSQL = regexp.MustCompile("`(DELETE [^`]+)`")
+
+// giveUp follows the advice for each leftover, apart from a retry.
 func (b leavingBundle) giveUp() {
 	for _, left := range b.leftovers() {
-		for _, found := range advisedCommand.FindAllStringSubmatch(left.Advice, -1) {
-			args := strings.Fields(found[1])
-			if last := len(args) - 1; args[last] == "ID" {
-				var id int64
-				table := map[string]string{"batches": "batch", "incoming": "incoming"}[args[0]]
-				b.check(b.db.SQL().QueryRow("SELECT max(id) FROM " + b.db.Prefix + table).Scan(&id))
-				args[last] = fmt.Sprint(id)
-			}
-			if args[0] != "retry" {
-				b.succeeds(append(args, "--namespace", leavingNamespace)...)
-			}
+		b.follow(left)
+	}
+}
+
+// runAdvised moves the leading --namespace to the end, because the bundle puts its flags after the first argument.
+func (b leavingBundle) runAdvised(args []string) {
+	b.succeeds(slices.Concat(args[2:], args[:2])...)
+}
+
+func (b leavingBundle) follow(left ops.Leftover) {
+	for _, found := range advisedCommand.FindAllStringSubmatch(left.Advice, -1) {
+		args := strings.Fields(found[1])
+		if last := len(args) - 1; args[last] == "ID" {
+			var id int64
+			b.check(b.db.SQL().QueryRow("SELECT max(id) FROM " + b.db.Prefix + "batch").Scan(&id))
+			args[last] = fmt.Sprint(id)
+		}
+		if !slices.Contains(args, "retry") {
+			b.runAdvised(args)
 		}
 	}
+	for _, found := range advisedSQL.FindAllStringSubmatch(left.Advice, -1) {
+		_, err := b.db.SQL().Exec(found[1])
+		b.check(err)
+	}
+}
+
+func TestLeftoversFindMissesThatNoRelayHasSeen(t *testing.T) {
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
+		b := setupLeaving(t, db)
+		st, bare := db.Open(leavingProgram(nil)), db.Open(waybill.NewRegistry())
+		stop := b.deliver(nil)
+		poll.Until(t, "the watches", func() bool { return db.Count("watch") == 2 && db.Count("schedule") == 1 })
+		stop()
+		_, err := st.FireAll(t.Context(), leavingOrder{})
+		b.check(err)
+		if counts := b.counts(); counts["missed mail"]+counts["missed audit"] > 0 {
+			t.Errorf("got %v, although nothing was missed", counts)
+		}
+
+		order := waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
+		_, err = bare.FireAll(t.Context(), order, order)
+		b.check(err)
+		db.Exec(`INSERT INTO #missed (receiver, kind, event_id, event, recorded_at, confirmed)
+			VALUES ('mail', 'missed', 9999, 'order.placed', ` + db.Time(time.Now().Add(-time.Hour)) + `, false)`)
+		want := map[string]int64{
+			"unfinished mail": 1, "unfinished audit": 1, "unplanned audit": 2, "missed mail": 2, "missed_pruned mail": 1,
+			"schedule yearly": 1,
+		}
+		if diff := cmp.Diff(want, b.counts()); diff != "" {
+			t.Fatalf("leftovers (-want +got):\n%s", diff)
+		}
+
+		all := b.leftovers()
+		b.follow(all[slices.IndexFunc(all, func(left ops.Leftover) bool { return left.Kind == "unplanned" })])
+		if counts := b.counts(); counts["unplanned audit"] != 0 || counts["unfinished audit"] != 1 {
+			t.Errorf("got %v, want only the waiting events to be given up", counts)
+		}
+		b.giveUp()
+		b.succeeds("leftovers", "--namespace", leavingNamespace)
+	}, stores.Options{Shared: true, Namespace: leavingNamespace})
 }
 
 func TestGivingUpTheLeftoversLeavesNothing(t *testing.T) {
@@ -174,8 +225,7 @@ func TestFinishingTheLeftovers(t *testing.T) {
 		b.leaveWork()
 		for _, left := range b.leftovers() {
 			if left.Kind == "failed" {
-				retry := strings.Fields(advisedCommand.FindStringSubmatch(left.Advice)[1])
-				b.succeeds(append(retry, "--namespace", leavingNamespace)...)
+				b.runAdvised(strings.Fields(advisedCommand.FindStringSubmatch(left.Advice)[1]))
 			}
 		}
 		_, err := ops.ReplayAll(t.Context(), db.Open(leavingProgram(nil)), ops.ReplayRequest{Receivers: []string{"mail"}}, ops.Action{By: "test"})

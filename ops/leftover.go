@@ -5,11 +5,13 @@ import (
 	"context"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/leftover"
 	"github.com/waybill-go/waybill/internal/feature/missed"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
@@ -28,6 +30,8 @@ type Leftover struct {
 // Leftovers returns the work that you would lose by dropping Waybill's tables, and the relays and workers that are still
 // running. If it can't see all the tables or rows, it returns an error. It can't tell whether a program will fire more
 // events, so stop firing first. docs/remove.md has all the steps.
+//
+// Once all relays and workers have stopped, it looks for missed events in their place, and records any that it finds.
 func Leftovers(ctx context.Context, st store.Store) (all []Leftover, err error) {
 	defer wrapError(&err, "check what is left")
 	// Relays record missed events, and a replay turns those into deliveries, so this order overlooks neither step.
@@ -39,17 +43,19 @@ func Leftovers(ctx context.Context, st store.Store) (all []Leftover, err error) 
 	if err != nil {
 		return nil, err
 	}
-	left, err := leftover.Count(ctx, port.Of(st).Tables())
+	tables := port.Of(st).Tables()
+	left, err := leftover.Count(ctx, tables)
 	if err != nil {
 		return nil, err
 	}
 	left = append(left, misses...)
 	slices.SortFunc(left, func(a, b leftover.Work) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(leftoverRank[a.Kind], leftoverRank[b.Kind]), cmp.Compare(a.Kind, b.Kind),
+			cmp.Compare(a.Name, b.Name))
 	})
 	all = []Leftover{} // not null in JSON
 	for _, work := range left {
-		text, advice := describeLeftover(work)
+		text, advice := describeLeftover(work, tables)
 		all = append(all, Leftover{Kind: string(work.Kind), Name: work.Name, Count: work.Count, Text: text, Advice: advice})
 	}
 	if running := int64(len(now.Processes)); running > 0 {
@@ -57,21 +63,34 @@ func Leftovers(ctx context.Context, st store.Store) (all []Leftover, err error) 
 			Kind: "processes", Count: running,
 			Text: words.Count(running, "running relay or worker", "running relays and workers"),
 			Advice: "They can still create work, so stop them once they have finished the rest. " +
-				"`bridge processes` lists them.",
+				"`bridge processes` lists them. A process that was killed disappears by itself after about 30 seconds.",
 		})
 	}
 	return all, nil
 }
 
+// leftoverRank puts schedules after the actual work. A subscriber's waiting events come first, because cancelling its
+// unfinished deliveries would cancel them too.
+var leftoverRank = map[leftover.Kind]int{leftover.Unplanned: -1, leftover.Schedule: 1, leftover.ScheduleKeys: 1}
+
 // countMisses leaves out the events that were only delivered without their key.
 func countMisses(ctx context.Context, st store.Store, now *read.Overview) (left []leftover.Work, err error) {
 	const fromEachEnd = 5000
+	tables, err := missed.TableOf(ctx, st)
+	if tables == nil {
+		return nil, err
+	}
+	if len(now.Processes) == 0 { // otherwise it is too early for a final answer, and the relays are still checking
+		if err := tables.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
 	watched, err := read.WatchedOf(ctx, st, now)
 	if err != nil {
 		return nil, err
 	}
 	for _, receiver := range watched.Receivers {
-		misses, err := watched.Tables.Read(ctx, receiver, watched.Renames.Keys(receiver), fromEachEnd)
+		misses, err := tables.Read(ctx, receiver, watched.Renames.Keys(receiver), fromEachEnd)
 		if err != nil {
 			return nil, err
 		}
@@ -87,45 +106,54 @@ func countMisses(ctx context.Context, st store.Store, now *read.Overview) (left 
 	return left, nil
 }
 
-func describeLeftover(work leftover.Work) (text, advice string) {
+const removalGuide = "https://github.com/waybill-go/waybill/blob/main/docs/remove.md"
+
+func describeLeftover(work leftover.Work, tables sqldb.Tables) (text, advice string) {
 	count := func(one, many string) string { return words.Count(work.Count, one, many) }
+	giveUp := func(line string) string { return "To give up, run `" + line + "`." }
 	name, receiver := ReceiverName(work.Name), command.ReceiverFlag(work.Name)
 	removeSchedule := "remove it from your program, and run `bridge schedules remove" + command.LastArgument(work.Name) + "`."
 	switch work.Kind {
 	case leftover.Unfinished:
-		return count("unfinished delivery", "unfinished deliveries") + " of " + name,
-			"Let your relays and workers finish them, or move Asynq tasks to Redis as docs/remove.md describes. " +
-				"To give them up, run `bridge cancel --all --running" + receiver + "`."
+		text = count("unfinished delivery", "unfinished deliveries") + " of " + name
+		cancel := giveUp("bridge cancel --all --running" + receiver)
+		if stored.AsynqQueue(work.Name) == "" {
+			return text, "Let your program finish this work. " + cancel
+		}
+		return text, "Let your servers finish this work, or move it to Redis with asynq-leave (" + removalGuide + "). " +
+			cancel + " Run asynq-leave after that too, or plain Asynq will run the copies that are still in Redis."
 	case leftover.Unplanned:
 		return count("event", "events") + " waiting for the subscriber " + name,
-			"Run the program that declares this receiver. To give them up, run `bridge cancel --all" + receiver + "`."
+			"Run the program that declares this receiver. " + giveUp("bridge unsubscribe"+command.LastArgument(work.Name))
 	case leftover.Failed:
 		return count("failed delivery", "failed deliveries") + " of " + name,
-			"Send them again with `" + command.RetryFailed(work.Name) + "`. " +
-				"To give them up, run `" + command.DismissAll(work.Name) + "`."
+			"To try again, run `" + command.RetryFailed(work.Name) + "`. " + giveUp(command.DismissAll(work.Name))
 	case leftover.Batches:
 		return count("open batch", "open batches"),
-			"Keep a relay running until their completion events have fired. `bridge batches --open` shows what they " +
-				"are waiting for. To give one up, run `bridge batches cancel ID`."
+			"Keep your program running until `bridge batches --open` lists none. To give up a batch, run " +
+				"`bridge batches cancel ID`, which also cancels its members' unfinished deliveries."
 	case leftover.Incoming:
 		return count("row", "rows") + " waiting in the incoming table",
-			"Stop inserting rows, and let a relay fire them. `bridge incoming` lists them. " +
-				"To give one up, run `bridge incoming delete ID`."
+			"Stop inserting rows, and keep a relay running until `bridge incoming` lists none. " +
+				giveUp("DELETE FROM "+tables.Name("incoming")+" WHERE error IS NULL")
 	case leftover.Refused:
 		return count("row", "rows") + " in the incoming table that can't be fired",
-			"Correct the errors that `bridge incoming --failed` shows. To give them up, run `bridge incoming delete --failed`."
+			"Correct the errors that `bridge incoming --failed` shows. " + giveUp("bridge incoming delete --failed")
 	case leftover.Schedule:
 		return "the schedule " + work.Name, "Move it to another scheduler if you still need it. Then " + removeSchedule
 	case leftover.ScheduleKeys:
 		return "the schedule " + work.Name + " with " + count("key", "keys"),
-			"Copy the keys' times from the table schedule_key if you still need them. Then " + removeSchedule
+			"Copy the keys' times from the table " + tables.Name("schedule_key") + " if you still need the schedule. " +
+				"Then " + removeSchedule
 	case leftover.Kind(missed.Unmatched):
 		return count("event", "events") + " from the incoming table that no receiver got",
-			"`bridge status` shows how to replay them. To give them up, run `bridge dismiss unmatched`."
+			"`bridge status` shows what to replay. " + giveUp("bridge dismiss unmatched")
 	case leftover.Kind(missed.MissedPruned):
 		return count("pruned event", "pruned events") + " that " + name + " missed",
-			"Repair the destination from your own data. Then run `bridge dismiss missed_pruned" + receiver + "`."
+			"If you still use this receiver, repair its destination from your own data. " +
+				"Then run `bridge dismiss missed_pruned" + receiver + "`."
 	}
 	return count("event", "events") + " that " + name + " missed",
-		"`bridge status` shows how to replay them. To give them up, run `bridge dismiss missed" + receiver + "`."
+		"`bridge status` shows what to replay. To give up, or if you removed this receiver on purpose, " +
+			"run `bridge dismiss missed" + receiver + "`."
 }
