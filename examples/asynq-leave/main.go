@@ -1,4 +1,4 @@
-// Command asynq-leave hands the owed tasks of an Asynq Outbox to plain Asynq: see docs/remove.md.
+// Command asynq-leave hands the unfinished tasks of an Asynq Outbox to plain Asynq: see docs/remove.md.
 // It reads DATABASE_URL and REDIS_URL. Its arguments are the queues, by default all.
 //
 // It can be repeated after a crash, because each task keeps its id, and a row is cancelled only after Redis
@@ -31,6 +31,9 @@ func main() {
 	if err != nil {
 		log.Fatal("REDIS_URL is invalid: use redis://HOST:PORT/DB") // Asynq's error can contain the password
 	}
+	if client, ok := redis.(asynq.RedisClientOpt); ok {
+		log.Printf("using database %d of Redis at %s", client.DB, client.Addr)
+	}
 	st, err := postgres.NewFromURL(os.Getenv("DATABASE_URL"), waybill.NewRegistry())
 	if err != nil {
 		log.Fatal(err)
@@ -51,22 +54,31 @@ func leave(ctx context.Context, st store.Store, redis asynq.RedisConnOpt, queues
 	defer h.plain.Close()
 	defer h.client.Close()
 	if len(queues) == 0 {
-		if queues, err = inspector.Queues(); err != nil {
+		if queues, err = h.allQueues(); err != nil {
 			return err
 		}
 	}
+	// The rows are read first, so that a task that is recorded during the later steps is not cancelled.
+	rows := map[string][]int64{}
 	for _, queue := range queues {
-		moved, err := h.moveQueue(ctx, queue)
-		if err != nil {
+		if err := h.checkStopped(queue); err != nil {
 			return fmt.Errorf("queue %s: %w", queue, err)
 		}
-		log.Printf("queue %s: handed over %d tasks", queue, moved)
+		if rows[queue], err = h.unfinishedRows(ctx, queue); err != nil {
+			return fmt.Errorf("queue %s: %w", queue, err)
+		}
 	}
-	leftovers, err := ops.Leftovers(ctx, st)
-	for _, left := range leftovers {
-		log.Printf("still left: %s. %s", left.Text, left.Advice)
+	if err := h.checkLeftovers(ctx, queues); err != nil {
+		return err
 	}
-	return err
+	for _, queue := range queues {
+		if err := h.moveQueue(ctx, queue, rows[queue]); err != nil {
+			return fmt.Errorf("queue %s: %w", queue, err)
+		}
+		log.Printf("queue %s: handed over %d tasks", queue, len(rows[queue]))
+	}
+	log.Print("done: `bridge leftovers` shows whether anything else is left")
+	return nil
 }
 
 type handover struct {
@@ -76,38 +88,43 @@ type handover struct {
 	client    *asynq.Client
 }
 
-const batchSize = 500
+const (
+	batchSize      = 500
+	receiverPrefix = "waybill.asynq." // followed by the queue
+)
 
-func (h handover) moveQueue(ctx context.Context, queue string) (moved int, err error) {
-	if err := h.checkStopped(queue); err != nil {
-		return 0, err
-	}
-	// The rows are read before the tasks, so that a task that is recorded in between is not cancelled.
-	rows, err := h.owedRows(ctx, queue)
+// allQueues refuses a Redis database that Asynq has never used, because no server would look for the tasks there.
+func (h handover) allQueues() ([]string, error) {
+	inRedis, err := h.plain.Queues()
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	if err := h.checkBatches(ctx); err != nil {
-		return 0, err
+	if len(inRedis) == 0 {
+		return nil, errors.New("found no Asynq queues in this Redis database: correct REDIS_URL, " +
+			"or if it is right, name your queues as arguments")
 	}
+	return h.inspector.Queues()
+}
+
+func (h handover) moveQueue(ctx context.Context, queue string, rows []int64) error {
 	tasks, err := waiting(h.inspector, queue)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if err := h.deleteCopies(queue, tasks); err != nil {
-		return 0, err
+		return err
 	}
 	for _, task := range tasks {
 		if err := h.enqueue(ctx, task); err != nil {
-			return 0, fmt.Errorf("task %s: %w", task.ID, err)
+			return fmt.Errorf("task %s: %w", task.ID, err)
 		}
 	}
 	for ids := range slices.Chunk(rows, batchSize) {
 		if _, _, err := h.store.Cancel(ctx, store.Filter{IDs: ids, Limit: len(ids), AlsoQueued: true}); err != nil {
-			return 0, err
+			return err
 		}
 	}
-	return len(rows), nil
+	return nil
 }
 
 func (h handover) checkStopped(queue string) error {
@@ -132,21 +149,22 @@ func (h handover) checkStopped(queue string) error {
 	return nil
 }
 
-// checkBatches refuses to go on while a batch is open. Plain Asynq doesn't have batches, so the completion task would
-// either never run, or run before the batch's other tasks.
-func (h handover) checkBatches(ctx context.Context) error {
+// checkLeftovers refuses to go on while there is work that needs the Outbox. Any open batch counts, because a task can be
+// its member or its completion event, and plain Asynq doesn't have batches. A failed task can be holding up the later
+// tasks of its key, which plain Asynq would run right away.
+func (h handover) checkLeftovers(ctx context.Context, queues []string) error {
 	leftovers, err := ops.Leftovers(ctx, h.store)
 	for _, left := range leftovers {
-		if left.Kind == "open_batches" {
-			return fmt.Errorf("found %s, which plain Asynq can't complete: run a server with the Outbox until "+
-				"`bridge batches --open` lists none", left.Text)
+		isMoved := slices.ContainsFunc(queues, func(queue string) bool { return left.Name == receiverPrefix+queue })
+		if left.Kind == "open_batches" || (left.Kind == "failed" && isMoved) {
+			return fmt.Errorf("first deal with %s. %s", left.Text, left.Advice)
 		}
 	}
 	return err
 }
 
-func (h handover) owedRows(ctx context.Context, queue string) (ids []int64, err error) {
-	filter := store.Filter{Receiver: "waybill.asynq." + queue, State: "owed", Limit: batchSize}
+func (h handover) unfinishedRows(ctx context.Context, queue string) (ids []int64, err error) {
+	filter := store.Filter{Receiver: receiverPrefix + queue, State: "owed", Limit: batchSize}
 	for {
 		rows, err := h.store.Deliveries(ctx, filter)
 		if err != nil || len(rows) == 0 {

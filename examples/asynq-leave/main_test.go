@@ -21,6 +21,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
@@ -110,6 +111,12 @@ func (b *testBundle) runOutbox(queue string) {
 	}
 	stop()
 	if err := <-ended; err != nil {
+		b.Fatal(err)
+	}
+	if err := leave(b.Context(), b.store, b.redis, []string{queue}); !strings.Contains(fmt.Sprint(err), "1 failed delivery") {
+		b.Fatalf("got %v, want a refusal that names the failed task", err)
+	}
+	if _, _, err := ops.Cancel(b.Context(), b.store, store.Filter{Status: waybill.Failed}, ops.Action{By: "test"}); err != nil {
 		b.Fatal(err)
 	}
 	tx := must(b.db.SQL().BeginTx(b.Context(), nil))
@@ -224,6 +231,20 @@ func plainAsynqRunsEachOwedTaskOnce(t *testing.T, db *stores.Database) {
 	must(b.plain.RunAllScheduledTasks(video))
 	maps.Copy(due, map[string]int{"retry": 1, "next-year": 1})
 	expect(due)
+}
+
+func TestLeaveRefusesARedisDatabaseWithoutQueues(t *testing.T) {
+	t.Parallel()
+	b := setup(t, stores.Postgres(t))
+	b.record(b.queues[0], "reminder", asynq.ProcessIn(time.Hour))
+	wrong := b.redis.(asynq.RedisClientOpt)
+	wrong.DB = 13 // no other test uses it
+	if err := leave(t.Context(), b.store, wrong, nil); !strings.Contains(fmt.Sprint(err), "REDIS_URL") {
+		t.Errorf("got %v, want a refusal", err)
+	}
+	if rows := must(b.store.Deliveries(t.Context(), store.Filter{State: "owed"})); len(rows) != 1 {
+		t.Errorf("%d tasks are unfinished, want 1", len(rows))
+	}
 }
 
 func TestTaskStaysOwedIfAnotherHasItsID(t *testing.T) {

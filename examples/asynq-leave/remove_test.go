@@ -135,6 +135,9 @@ func TestFollowTheGuide(t *testing.T) {
 		})
 		b.awaitInRedis(queue, "archived", asynq.TaskStateArchived)
 		poll.Until(t, "the completion tasks", func() bool { return db.Count("delivery") == 1 })
+		if out, err := bridge("cancel --status failed --queue " + queue); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
 		stop()
 		if err := leave(t.Context(), b.store, b.redis, []string{queue}); err != nil {
 			t.Fatal(err)
@@ -143,10 +146,10 @@ func TestFollowTheGuide(t *testing.T) {
 		check := regexp.MustCompile(`(?m)^    bridge (.+)`).FindStringSubmatch(guide)[1]
 		out, err := bridge(check)
 		advice := regexp.MustCompile("run `bridge ([^`]+)`").FindAllStringSubmatch(out, -1)
-		if err == nil || len(advice) != 2 {
-			t.Fatalf("got %v, want advice for the archived task and the schedule:\n%s", err, out)
+		if err == nil || len(advice) != 1 {
+			t.Fatalf("got %v, want advice for the schedule:\n%s", err, out)
 		}
-		for _, args := range []string{advice[0][1], advice[1][1], check} {
+		for _, args := range []string{advice[0][1], check} {
 			if out, err := bridge(args); err != nil {
 				t.Fatalf("%s: %v\n%s", args, err, out)
 			}
