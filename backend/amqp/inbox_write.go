@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -13,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/relayed"
+	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
@@ -77,16 +77,14 @@ func isAtFault(ctx context.Context, st store.Store, m *inboxMessage, err error) 
 	var planErr error
 	_ = rehearse(ctx, st, func(ctx context.Context, tx any, _ store.Store) error {
 		defer panics.Catch(&planErr)
-		_, planErr = st.Info().Registry.Plan(waybill.WithTx(ctx, port.TxOf(tx)), m.envelope)
+		_, planErr = st.Info().Registry.Plan(txchain.ForTargets(ctx, port.TxOf(tx)), m.envelope)
 		return nil
 	})
 	return planErr != nil && !sqldb.KindOf(planErr).OfServer()
 }
 
-// isTooLarge recognizes the MySQL store's own check of a statement's size. The other databases take any message.
-func isTooLarge(err error) bool {
-	return strings.Contains(err.Error(), "bytes, and the server's max_allowed_packet is")
-}
+// isTooLarge only concerns MySQL, because the other databases take any message.
+func isTooLarge(err error) bool { return errors.Is(err, sqldb.ErrTooLarge) }
 
 // probe returns an error unless the database accepts the message at which the Inbox got stuck, or else a made-up one.
 // It only commits a message whose redelivery will be recognized as a copy.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
 // session is a connection of the store, or a transaction with the settings of the program.
@@ -136,8 +138,8 @@ func (s session) prepareLarge(ctx context.Context, r request) (*sql.Stmt, []any,
 		size += len(data)
 	}
 	if size > limit {
-		return nil, nil, fmt.Errorf("the statement has %d bytes, and the server's max_allowed_packet is %d: "+
-			"raise that setting, or keep large data outside of the payload", size, limit)
+		return nil, nil, fmt.Errorf("the statement has %d bytes, and the server's max_allowed_packet is %d: %w",
+			size, limit, sqldb.ErrTooLarge)
 	}
 	prepared, err := s.on.PrepareContext(ctx, text)
 	return prepared, args, err

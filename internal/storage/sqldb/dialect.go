@@ -1,5 +1,7 @@
 package sqldb
 
+import "errors"
+
 // Dialect identifies a kind of database. Features use it only to select their statements: see Feature. For all other
 // differences they ask for what they need, so that a new database never gets the behaviour of another one.
 type Dialect struct {
@@ -47,6 +49,9 @@ func AnswerIn(err error) Answer {
 	}
 	return Answer{}
 }
+
+// ErrTooLarge is the MySQL store's own refusal of a statement that exceeds max_allowed_packet.
+var ErrTooLarge = errors.New("raise that setting, or keep large data outside of the payload")
 
 // KindOf returns the kind of an error from any database.
 func KindOf(err error) ErrorKind { return AnswerIn(err).Kind }
