@@ -1,11 +1,14 @@
-package join
+package join_test
 
 import (
 	"context"
 	"testing"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/join"
 )
 
 // restarting is a pool whose server has each of these identities in turn.
@@ -17,15 +20,25 @@ func (p *restarting) Locate(context.Context) (port.Place, error) {
 	return place, nil
 }
 
+// inReceiver is the store of an OnTx receiver.
+type inReceiver struct {
+	store.Store
+	port.Driver
+	pool port.Pool
+}
+
+func (s inReceiver) BoundTx() (waybill.Tx, port.Pool) { return waybill.FromSQL(nil), s.pool }
+
 func TestARestartDuringAComparisonIsNotRemembered(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		f := Finder{Pool: &restarting{[]string{"before", "after"}}}
-		stores := &restarting{[]string{"after", "after"}}
-		for i, wantSame := range []bool{false, true, true} {
-			own, other, err := f.locate(t.Context(), stores)
-			if err != nil || (own == other) != wantSame {
-				t.Errorf("comparison %d: got %v and %v, %v", i+1, own, other, err)
+		f := join.Finder{Pool: &restarting{[]string{"before", "after"}}, Accept: func(waybill.Tx) error { return nil }}
+		ctx := store.WithStore(t.Context(), inReceiver{pool: &restarting{[]string{"after", "after"}}})
+		_, err := f.Find(ctx)
+		expectError(t, "different servers", err)
+		for range 2 {
+			if tx, err := f.Find(ctx); tx == nil || err != nil {
+				t.Errorf("got %v, %v, want the receiver's transaction", tx, err)
 			}
 		}
 	})
