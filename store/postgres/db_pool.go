@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -27,10 +28,15 @@ func (o *operations) BoundTx() (waybill.Tx, port.Pool) {
 // pgxPool is the port.Pool for a pool of pgx.
 type pgxPool struct{ pool *pgxpool.Pool }
 
+func (pgxPool) Engine() string { return "postgres" }
+
 func (p pgxPool) Locate(ctx context.Context) (place port.Place, err error) {
 	if p.pool == nil {
 		return place, errors.New("the store doesn't have a pool: add its transaction to the context with waybill.WithTx")
 	}
+	custom := maps.Clone(p.pool.Config().ConnConfig.RuntimeParams)
+	maps.DeleteFunc(custom, func(name, _ string) bool { return !strings.Contains(name, ".") })
+	place.Settings = fmt.Sprint(custom)
 	row := p.pool.QueryRow(ctx, join.PostgresPlaceSQL, pgx.QueryExecModeExec)
 	err = row.Scan(&place.Database, &place.Server, &place.SearchPath)
 	return place, err

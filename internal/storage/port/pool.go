@@ -1,16 +1,37 @@
 package port
 
-import "context"
+import (
+	"context"
+	"strings"
+)
 
 // Pool is a pool of connections of any driver. Two values are equal if they stand for the same pool.
 type Pool interface {
+	// Engine returns "postgres", "mysql" or "sqlite" without asking the server, or "" if it can't tell.
+	Engine() string
 	// Locate asks the server where the pool's connections lead.
 	Locate(ctx context.Context) (Place, error)
 }
 
-// Place has everything that decides which table a name in a statement refers to.
+// Place has what decides which table a name in a statement refers to.
 type Place struct {
 	Database   string
 	Server     string // identifies the running server, whatever address or pooler leads to it
-	SearchPath string // only in PostgreSQL
+	SearchPath string // only in PostgreSQL; each schema is followed by a comma
+	Settings   string // the program's own, such as a tenant for row-level security; empty if they are unknown
+}
+
+// Difference says why a statement for p could do something else in a transaction at the store's place, or returns "".
+// The store's search_path may be longer, because further schemas at its end don't hide any table.
+func (p Place) Difference(store Place) string {
+	switch {
+	case p.Database != store.Database || p.Server != store.Server:
+		return "are connected to different servers"
+	case !strings.HasPrefix(store.SearchPath, p.SearchPath):
+		return "have the search_paths {" + strings.TrimSuffix(store.SearchPath, ",") + "} and {" +
+			strings.TrimSuffix(p.SearchPath, ",") + "}"
+	case p.Settings != "" && store.Settings != "" && p.Settings != store.Settings:
+		return "have different custom settings"
+	}
+	return ""
 }

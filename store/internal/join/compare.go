@@ -24,6 +24,10 @@ type comparison struct {
 
 // locate returns the places of the wrapper's pool and another one. They are only good for comparing with each other.
 func (f *Finder) locate(ctx context.Context, pool port.Pool) (own, other port.Place, err error) {
+	own.Database, other.Database = f.Pool.Engine(), pool.Engine()
+	if own.Database != "" && other.Database != "" && own != other { // no need to wait for a connection
+		return own, other, nil
+	}
 	c := f.comparisonWith(pool)
 	select {
 	case <-c.done:
@@ -69,7 +73,7 @@ func (f *Finder) compare(pool port.Pool, c *comparison) {
 		c.err = fmt.Errorf("%w: %w", errCompare, err)
 	}
 	// A restart between the two answers makes one server look like two, so ask again before the next refusal.
-	isConclusive := c.own == c.other || c.own.Database != c.other.Database
+	isConclusive := c.own.Difference(c.other) == "" || c.own.Database != c.other.Database
 	if err != nil || !isConclusive {
 		f.comparisons.Delete(pool)
 	}

@@ -14,6 +14,8 @@ import (
 // restarting is a pool whose server has each of these identities in turn.
 type restarting struct{ servers []string }
 
+func (*restarting) Engine() string { return "postgres" }
+
 func (p *restarting) Locate(context.Context) (port.Place, error) {
 	place := port.Place{Database: "shop", Server: p.servers[0]}
 	p.servers = p.servers[1:]

@@ -5,7 +5,8 @@
 // enough that a transaction is on the same database, because tenants' pools can differ in a role or any setting. So a
 // wrapper takes the innermost transaction from its own pool, and treats the others as follows:
 //
-//   - One that another wrapper's InTx has begun is meant for that wrapper, and is ignored.
+//   - One that another wrapper's InTx has begun is meant for that wrapper, and is ignored. But one program's pgx and
+//     database/sql often share a database, so between those, the next rule applies.
 //   - One from waybill.WithTx is ignored if its database has another name. Otherwise the program may expect the wrapper
 //     to use it, so that is an error.
 //   - A receiver's is used if the store and the wrapper lead to the same place, because a store can have its own pool.
@@ -67,8 +68,12 @@ func (f *Finder) Find(ctx context.Context) (waybill.Tx, error) {
 }
 
 func (f *Finder) isOwn(ctx context.Context, link *txchain.Link, tx waybill.Tx) (bool, error) {
-	if link.Pool != nil {
-		return link.Pool == f.Pool, nil
+	wrappers, isOfInTx := link.Pool.(port.Pool)
+	if isOfInTx && f.Accept(tx) == nil {
+		return wrappers == f.Pool, nil
+	}
+	if isOfInTx {
+		return false, f.checkIsElsewhere(ctx, wrappers, tx)
 	}
 	if !isOfSQL(tx) {
 		isOwn, err := f.IsOwnPgx(ctx, tx)
@@ -91,11 +96,16 @@ func (f *Finder) isOwn(ctx context.Context, link *txchain.Link, tx waybill.Tx) (
 	case isReceivers(ctx, given):
 		return false, nil // ofReceiver decides
 	}
+	return false, f.checkIsElsewhere(ctx, pool, tx)
+}
+
+// checkIsElsewhere returns an error unless it is safe to ignore a transaction of another pool.
+func (f *Finder) checkIsElsewhere(ctx context.Context, pool port.Pool, tx waybill.Tx) error {
 	own, other, err := f.locate(ctx, pool)
 	if err != nil || own.Database != other.Database {
-		return false, err
+		return err
 	}
-	return false, cmp.Or(f.Accept(tx), ErrOtherPool)
+	return cmp.Or(f.Accept(tx), ErrOtherPool)
 }
 
 func isReceivers(ctx context.Context, tx *sql.Tx) bool {
@@ -114,21 +124,16 @@ func (f *Finder) ofReceiver(ctx context.Context) (waybill.Tx, error) {
 		return tx, f.Accept(tx)
 	}
 	own, other, err := f.locate(ctx, pool)
-	switch {
-	case err != nil:
+	if err != nil || own.Database != other.Database {
 		return nil, err
-	case own == other:
-		return tx, f.Accept(tx)
-	case own.Database != other.Database:
-		return nil, nil
 	}
 	// The program probably believes that these are the same, and would repeat its write with each retry.
-	difference := "the store and this pool are connected to different servers"
-	if own.Server == other.Server {
-		difference = fmt.Sprintf("the store's search_path is %s and this pool's is %s", other.SearchPath, own.SearchPath)
+	difference := own.Difference(other)
+	if difference != "" {
+		return nil, fmt.Errorf("the store and this pool both use a database named %s, but %s: connect them in the same way, "+
+			"or pass waybill.WithTx(ctx, nil) to run outside the transaction", own.Database, difference)
 	}
-	return nil, fmt.Errorf("both use a database named %s, but %s: connect them in the same way, "+
-		"or pass waybill.WithTx(ctx, nil) to run outside the transaction", own.Database, difference)
+	return tx, f.Accept(tx)
 }
 
 func boundTx(ctx context.Context) (waybill.Tx, port.Pool) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -235,6 +236,40 @@ func TestTenantsWithTheirOwnSchemasStayApart(t *testing.T) {
 	})
 }
 
+func TestAReceiverComparesTheSettingsOfTheStoresPool(t *testing.T) {
+	t.Parallel()
+	withSettings := func(t *testing.T, ofStore map[string]string) (*testBundle, wrapper) {
+		b := setup(t, stores.Kind{Name: "pgx", New: func(t testing.TB, opts ...stores.Options) *stores.Database {
+			database := stores.Postgres(t, opts...)
+			config := services.PoolConfig(t, database.URL())
+			maps.Copy(config.ConnConfig.RuntimeParams, ofStore)
+			database.Connect(config)
+			return database
+		}}, func(database *stores.Database) wrapper { return wrapPgx(t, services.Pool(t, database.URL())) })
+		return b, b.wrapper
+	}
+	bubble.Run(t, "another tenant", func(t *testing.T) {
+		b, app := withSettings(t, map[string]string{"app.tenant": "acme"})
+		b.expectReceiverFails("custom settings", app.book)
+	})
+	bubble.Run(t, "a longer search_path", func(t *testing.T) {
+		b, app := withSettings(t, map[string]string{"search_path": "public, bubble, pg_catalog, waybill"})
+		b.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return app.book(ctx) })
+		b.expectBookings(1)
+	})
+}
+
+func TestAnotherKindOfDatabaseNeedsNoConnectionToCompare(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b, other := setupSQL(t, mysqlKind), setupPgx(t)
+		b.database.SQL().SetMaxOpenConns(1)
+		tx, _ := b.begin()
+		noError(t, other.book(waybill.WithTx(t.Context(), tx)))
+		other.expectBookings(1)
+	})
+}
+
 func TestASavepointIsJudgedByItsSettings(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -262,6 +297,7 @@ func TestRefusesTheOtherDriversTransaction(t *testing.T) {
 		ofSQL, _ := viaSQL.begin()
 		expectError(t, "needs a *sql.Tx", viaSQL.book(waybill.WithTx(t.Context(), ofPgx)))
 		expectError(t, "needs a pgx.Tx", b.book(waybill.WithTx(t.Context(), ofSQL)))
+		expectError(t, "needs a *sql.Tx", b.inTx(t.Context(), viaSQL.book))
 		_, err := b.count(waybill.WithTx(t.Context(), ofSQL))
 		expectError(t, "needs a pgx.Tx", err)
 		noError(t, setupSQL(t, mysqlKind).book(waybill.WithTx(t.Context(), ofPgx)))

@@ -14,7 +14,7 @@ import (
 
 // PostgresPlaceSQL returns the fields of a port.Place. Two servers practically never start in the same microsecond.
 const PostgresPlaceSQL = `SELECT current_database()::text, extract(epoch FROM pg_postmaster_start_time())::text,
-       current_schemas(false)::text`
+       array_to_string(current_schemas(false), ',') || ','`
 
 const mysqlPlaceSQL = `SELECT COALESCE(DATABASE(), ''), CONCAT_WS(' ', @@hostname, @@port, @@server_id), ''`
 
@@ -23,7 +23,7 @@ type SQLPool struct{ DB *sql.DB }
 
 func (p SQLPool) Locate(ctx context.Context) (place port.Place, err error) {
 	// A pool for SQLite often has a single connection, so it can't be asked. A program should only have one for each file.
-	if p.HasDriver("sqlite") {
+	if p.Engine() == "sqlite" {
 		return port.Place{Database: fmt.Sprintf("SQLite pool %p", p.DB)}, nil
 	}
 	tx, err := p.DB.BeginTx(ctx, nil) // a proxy could send a plain query to a replica
@@ -43,9 +43,18 @@ func (p SQLPool) Locate(ctx context.Context) (place port.Place, err error) {
 	return place, err
 }
 
-// HasDriver goes by the type's name, so that this package doesn't link the drivers. It doesn't see through a wrapper.
-func (p SQLPool) HasDriver(name string) bool {
-	return strings.Contains(strings.ToLower(fmt.Sprintf("%T", p.DB.Driver())), name)
+// Engine goes by the name of the driver's type, so that this package doesn't link the drivers.
+func (p SQLPool) Engine() string {
+	name := strings.ToLower(fmt.Sprintf("%T", p.DB.Driver()))
+	switch {
+	case strings.Contains(name, "sqlite"):
+		return "sqlite"
+	case name == "*mysql.mysqldriver":
+		return "mysql"
+	case name == "*pq.driver", name == "*stdlib.driver":
+		return "postgres"
+	}
+	return ""
 }
 
 // isOfSQL reports whether tx is from waybill.FromSQL.
