@@ -89,6 +89,9 @@ func (s *shop) sendReport(ctx context.Context, finished ImportFinished) error {
 		}
 		fmt.Fprintf(&mail, "line %d (%s): %s\n", row.Line, row.SKU, failure.Error)
 	}
+	if result.Cancelled > 0 { // Failures doesn't list these, or the failures that an operator has dismissed
+		fmt.Fprintf(&mail, "%d more lines were cancelled\n", result.Cancelled)
+	}
 	_, err := io.WriteString(s.mail, mail.String())
 	return err
 }

@@ -37,7 +37,10 @@ func (s *shop) placeOrder(ctx context.Context, email string) error {
 		}); err != nil {
 			return err
 		}
-		return errors.Join(s.sendMail(waybill.WithTx(ctx, tx), email, "Thank you"), chargeCard(email))
+		if err := s.sendMail(waybill.WithTx(ctx, tx), email, "Thank you"); err != nil {
+			return err
+		}
+		return chargeCard(email)
 	})
 }
 

@@ -33,7 +33,10 @@ func (s *shop) placeOrder(ctx context.Context, email string) error {
 		}); err != nil {
 			return err
 		}
-		return errors.Join(s.sendMail(ctx, email, "Thank you"), chargeCard(email))
+		if err := s.sendMail(ctx, email, "Thank you"); err != nil {
+			return err
+		}
+		return chargeCard(email)
 	})
 }
 
