@@ -20,17 +20,20 @@ import (
 
 // A quorum queue counts each time that a message comes back, whether by a requeue or a closed channel, and RabbitMQ 4
 // drops the message after 20 of those. So an Inbox never requeues. While the database fails, it keeps its messages
-// unacknowledged and tries again. If RabbitMQ takes them back, as it does after consumer_timeout, the Inbox doesn't
-// subscribe again until the database has accepted the message at which it got stuck. It also tests the database before
-// its first subscription and while it is idle, or each restart and each replica would use up another delivery.
+// unacknowledged and tries again. It also probes the database before each subscription and while it is idle, or each
+// restart and each replica would use up another delivery. The probe can pass although real events fail, for example on a
+// locked key. But it shows that messages can be set aside, so the Inbox does that before their deliveries run out.
 
 const (
-	inboxMessages = 100                  // in one transaction
-	inboxBytes    = 4 << 20              // of their bodies; the message that exceeds it is the last one
-	inboxPrefetch = 2 * inboxMessages    // so that the next messages arrive during a transaction
-	inboxGather   = 2 * time.Millisecond // the client library hands over even waiting messages one by one
-	inboxIdle     = time.Minute          // between two tests of the database
-	inboxDrain    = 5 * time.Second      // how long a stop waits for a transaction
+	inboxMessages   = 100                  // in one transaction
+	inboxBytes      = 4 << 20              // of their bodies; the message that exceeds it is the last one
+	inboxPrefetch   = 2 * inboxMessages    // so that the next messages arrive during a transaction
+	inboxGather     = 2 * time.Millisecond // the client library hands over even waiting messages one by one
+	inboxIdle       = time.Minute          // between two tests of the database
+	inboxDrain      = 5 * time.Second      // how long a stop waits for a transaction
+	inboxTimeout    = time.Minute          // for key and targets functions; the store limits its own statements
+	inboxPatience   = 30 * time.Second     // how long a message can keep failing while the database works
+	inboxDeliveries = 10                   // after this many, a message is set aside; half of RabbitMQ 4's limit
 )
 
 // Inbox reads one of your RabbitMQ queues, stores each message as an event, and only then acknowledges it. Your
@@ -46,7 +49,8 @@ type Inbox struct {
 	event  func(amqp.Delivery) (any, error)
 	log    *slog.Logger
 	quiet  *slog.Logger // for warnings that repeat
-	idle   time.Duration
+
+	idle, patience, timeout time.Duration // tests change these
 }
 
 // InboxOptions are optional properties of an Inbox.
@@ -59,12 +63,16 @@ type InboxOptions struct {
 // yet, and it never declares anything in RabbitMQ.
 //
 // The function event turns a message into anything that you could pass to Fire. It can be called more than once for a
-// message, and from several goroutines, so it shouldn't have side effects. Its error decides what happens instead:
+// message, and from several goroutines, so it shouldn't have side effects. It must be quick, because later messages
+// wait for it. Its error decides what happens instead:
 //
 //   - [waybill.Cancel] acknowledges the message without storing it.
 //   - [waybill.Permanent] rejects the message. RabbitMQ then drops it, unless the queue has a dead-letter exchange.
 //   - Any other error, or a panic, sets the message aside in the database, and later messages overtake it. So does an
 //     event that can't be fired, for example because its type isn't declared.
+//
+// Unlike Fire, the Inbox stores an event even if the unique key of one of its targets is in use. That target doesn't get
+// a delivery.
 //
 // A message that is set aside becomes a delivery of the receiver "inbox." + queue, which calls your function again
 // with the usual retries. NewInbox adds that receiver to the default lane, so call it before you start your relays and
@@ -86,7 +94,7 @@ func NewInbox(
 	log := cmp.Or(options.Logger, slog.Default()).With("queue", queue)
 	i := &Inbox{
 		store: st, dialer: &dialer{nodes: nodes}, queue: queue, event: event,
-		log: log, quiet: quiet.Logger(log), idle: inboxIdle,
+		log: log, quiet: quiet.Logger(log), idle: inboxIdle, patience: inboxPatience, timeout: inboxTimeout,
 	}
 	reg := st.Info().Registry
 	if reg.Receiver(i.receiver()) != nil {
@@ -108,13 +116,12 @@ func (i *Inbox) asideName() string { return stored.OwnPrefix + i.receiver() }
 // so if you need that order, declare the queue with x-single-active-consumer.
 func (i *Inbox) Run(ctx context.Context) error {
 	ctx = tracing.Detach(ctx)
-	var stuck *inboxMessage
 	var failures int
 	for {
 		began := time.Now()
-		err := i.probe(ctx, stuck)
+		err := i.probe(ctx)
 		if err == nil {
-			stuck, err = i.consume(ctx)
+			err = i.consume(ctx)
 		}
 		if ctx.Err() != nil {
 			return nil
@@ -128,18 +135,17 @@ func (i *Inbox) Run(ctx context.Context) error {
 	}
 }
 
-// consume reads the queue until ctx ends or the session fails. It returns the message that it couldn't store, if any.
-func (i *Inbox) consume(ctx context.Context) (stuck *inboxMessage, err error) {
+// consume reads the queue until ctx ends or the session fails.
+func (i *Inbox) consume(ctx context.Context) error {
 	s, err := i.dialer.dial(ctx, "inbox")
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer s.close()
 	r := &inboxReader{Inbox: i, session: s}
 	if err := s.call(ctx, "subscribe to queue "+i.queue, r.subscribe); err != nil {
-		return nil, err
+		return err
 	}
 	i.log.InfoContext(ctx, "the inbox is reading its queue")
-	err = r.read(ctx)
-	return r.stuck, err
+	return r.read(ctx)
 }

@@ -29,6 +29,7 @@ type inboxMessage struct {
 	key      string           // the dedupe key, unless the team's function gives another
 	envelope waybill.Envelope // what to fire
 	fault    error            // why the envelope only sets the message aside
+	isCopy   bool             // its dedupe key was in use
 }
 
 // newMessage derives the key from more than the id, because senders' ids can collide, and any bytes can be an id.
@@ -52,6 +53,28 @@ func (m *inboxMessage) isAnonymous() bool {
 	return m.MessageId == "" && (m.fault != nil || m.envelope.DedupeKey == m.key)
 }
 
+// isRepublished reports whether m was skipped by the Inbox's own rule for copies, although RabbitMQ hasn't redelivered it.
+func (m *inboxMessage) isRepublished() bool {
+	return m.isCopy && !m.Redelivered && m.MessageId != "" && strings.HasPrefix(m.envelope.DedupeKey, m.key)
+}
+
+// isNearLimit reports whether a quorum queue has delivered m too often. The header counts the earlier deliveries. On a
+// first delivery, it can only have come from the publisher.
+func (m *inboxMessage) isNearLimit() bool {
+	count, _ := m.Headers["x-delivery-count"].(int64)
+	return m.Redelivered && count >= inboxDeliveries
+}
+
+// correlationID returns the MessageId, unless it isn't valid as a correlation id.
+func (m *inboxMessage) correlationID() string {
+	if !isText(m.MessageId) || strings.TrimSpace(m.MessageId) != m.MessageId {
+		return ""
+	}
+	return m.MessageId
+}
+
+func isText(s string) bool { return utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl) }
+
 func (m *inboxMessage) logged() slog.Attr {
 	return slog.Group("message", "id", m.MessageId, "exchange", m.Exchange, "key", m.RoutingKey)
 }
@@ -71,6 +94,14 @@ func (i *Inbox) convert(m *inboxMessage) (err error) {
 	default:
 		m.envelope = waybill.Envelope{Event: event}
 	}
+	var raw waybill.Event
+	switch event := m.envelope.Event.(type) {
+	case waybill.Event:
+		raw = event
+	case *waybill.Event:
+		raw = *event
+	}
+	m.envelope.CorrelationID = cmp.Or(m.envelope.CorrelationID, raw.CorrelationID, m.correlationID())
 	headers := m.trace()
 	maps.Copy(headers, m.envelope.Headers)
 	m.envelope.Headers, m.envelope.DedupeKey = headers, cmp.Or(m.envelope.DedupeKey, m.key)
@@ -89,7 +120,7 @@ func (m *inboxMessage) trace() map[string]string {
 		if data, ok := value.([]byte); ok {
 			text = string(data)
 		}
-		if text != "" && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl) {
+		if text != "" && isText(text) {
 			headers[name] = text
 		}
 	}
@@ -123,7 +154,7 @@ func (i *Inbox) setAside(m *inboxMessage, fault error) {
 	}
 	fields, _ := encodeField(properties)
 	encoded, _ := json.Marshal(fields)
-	event := waybill.Event{Name: i.asideName(), Headers: m.trace()}
+	event := waybill.Event{Name: i.asideName(), Headers: m.trace(), CorrelationID: m.correlationID()}
 	event.Payload, event.Headers["body"] = store.EncodeBytes(m.Body)
 	event.Headers["properties"], event.Headers["dedupe_key"] = string(encoded), m.key
 	m.envelope, m.fault = waybill.Envelope{Event: event, DedupeKey: m.key + ":aside"}, fault
@@ -156,5 +187,5 @@ func (i *Inbox) retry(ctx context.Context, d *waybill.Delivery) error {
 	if err := i.convert(m); err != nil {
 		return err
 	}
-	return fireMessages(ctx, i.store, []*inboxMessage{m})
+	return i.write(ctx, i.store, m)
 }

@@ -3,6 +3,7 @@ package amqp
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -11,16 +12,18 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 )
 
-// inboxReader is one subscription of an Inbox. It settles the messages in the order in which they arrive.
+// inboxReader is one subscription of an Inbox. It stores the messages in the order in which they arrive.
 type inboxReader struct {
 	*Inbox
 	*session
 	channel    *amqp.Channel
 	deliveries <-chan amqp.Delivery
-	stuck      *inboxMessage // the database has refused it so far
 }
 
-var errUnsubscribed = errors.New("RabbitMQ has cancelled the subscription, as it does when the queue is deleted")
+var (
+	errUnsubscribed = errors.New("RabbitMQ has cancelled the subscription, as it does when the queue is deleted")
+	errNearLimit    = fmt.Errorf("RabbitMQ has already delivered it %d times, and could soon drop it", inboxDeliveries)
+)
 
 func (r *inboxReader) subscribe() (err error) {
 	const tag, autoAck, noLocal, size, global = "", false, false, 0, false
@@ -50,7 +53,7 @@ func (r *inboxReader) read(ctx context.Context) (err error) {
 		case <-r.dead:
 			err = r.cause
 		case <-time.After(r.idle):
-			err = r.probe(ctx, nil)
+			err = r.probe(ctx)
 		case first, ok := <-r.deliveries:
 			if !ok {
 				<-r.dead // a watcher has the reason
@@ -80,11 +83,17 @@ func (r *inboxReader) gather(first amqp.Delivery) []amqp.Delivery {
 	return group
 }
 
-// handle settles the messages that the team's function doesn't want, and stores the others.
+// handle settles the messages that the team's function doesn't want, and stores the others. Those that are near the
+// delivery limit go first, so that they don't wait for one that fails.
 func (r *inboxReader) handle(ctx context.Context, group []amqp.Delivery) error {
-	var messages []*inboxMessage
+	var messages, nearLimit []*inboxMessage
 	for _, delivery := range group {
 		m := r.newMessage(delivery)
+		if m.isNearLimit() {
+			r.setAside(m, errNearLimit)
+			nearLimit = append(nearLimit, m)
+			continue
+		}
 		err := r.convert(m)
 		switch {
 		case waybill.IsCancel(err):
@@ -101,53 +110,94 @@ func (r *inboxReader) handle(ctx context.Context, group []amqp.Delivery) error {
 			return r.failAfter(err)
 		}
 	}
+	if err := r.save(ctx, nearLimit); err != nil {
+		return err
+	}
 	return r.save(ctx, messages)
 }
 
 // save stores messages and acknowledges them. An error doesn't say which message is at fault, so a group that fails is
-// halved. A single message is tried until it is stored, because later ones must not overtake it during an outage.
+// halved.
 func (r *inboxReader) save(ctx context.Context, messages []*inboxMessage) error {
-	for failures := 1; len(messages) > 0; failures++ {
-		if !r.alive() {
-			return r.cause
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		err := r.write(ctx, r.store, messages)
-		switch half := len(messages) / 2; {
-		case err == nil:
-			r.stuck = nil
-			return r.acknowledge(ctx, messages)
-		case half > 0:
-			r.stuck = messages[0]
-			if err := r.save(ctx, messages[:half]); err != nil {
-				return err
-			}
-			return r.save(ctx, messages[half:])
-		case isTooLarge(err):
-			r.stuck = nil
-			return r.reject(ctx, messages[0], err)
-		}
-		r.stuck = messages[0]
-		r.quiet.WarnContext(ctx, "the inbox can't store a message, trying again", messages[0].logged(), "error", err)
-		clock.Sleep(ctx, retryWait(failures))
+	switch {
+	case !r.alive():
+		return r.cause
+	case ctx.Err() != nil || len(messages) == 0:
+		return ctx.Err()
+	case len(messages) == 1:
+		return r.saveOne(ctx, messages[0])
 	}
-	return nil
+	if r.write(ctx, r.store, messages...) == nil {
+		return r.acknowledge(ctx, messages...)
+	}
+	half := len(messages) / 2
+	if err := r.save(ctx, messages[:half]); err != nil {
+		return err
+	}
+	return r.save(ctx, messages[half:])
 }
 
-// acknowledge needs only one frame, because all earlier messages of the channel are settled.
-func (r *inboxReader) acknowledge(ctx context.Context, messages []*inboxMessage) error {
+// saveOne tries a message until it is stored or set aside, because later ones must not overtake it during an outage.
+// Only an attempt that begins after a good probe can set it aside, or the last failure of an outage would do so.
+//
+// It goes on after RabbitMQ has taken the message back, because subscribing again would only use up a delivery. The
+// exception is a message whose redelivery wouldn't be recognized as a copy.
+func (r *inboxReader) saveOne(ctx context.Context, m *inboxMessage) error {
+	var since time.Time // from then on, the database has worked but m has failed
+	for failures := 1; ctx.Err() == nil; failures++ {
+		if !r.alive() && m.isAnonymous() {
+			return r.cause
+		}
+		began := time.Now()
+		err := r.write(ctx, r.store, m)
+		var giveUp bool
+		switch {
+		case err == nil:
+			return r.acknowledge(ctx, m)
+		case m.fault != nil && isTooLarge(err):
+			return r.reject(ctx, m, err)
+		case m.fault != nil: // it is already being set aside
+		case isLocked(err) || r.probe(ctx) != nil:
+			since = time.Time{}
+		case r.isAtFault(ctx, m, err):
+			giveUp = true
+		case since.IsZero():
+			since = time.Now()
+			continue
+		default:
+			giveUp = began.Sub(since) >= r.patienceWith(err)
+		}
+		if giveUp {
+			r.setAside(m, err)
+			continue
+		}
+		r.quiet.WarnContext(ctx, "the inbox can't store a message, trying again", m.logged(), "error", err)
+		clock.Sleep(ctx, retryWait(failures))
+	}
+	return ctx.Err()
+}
+
+// acknowledge usually needs only one frame, because all earlier messages of the channel are settled. That isn't true of
+// messages that are near the delivery limit.
+func (r *inboxReader) acknowledge(ctx context.Context, messages ...*inboxMessage) error {
 	for _, m := range messages {
-		if m.fault != nil {
+		switch {
+		case m.isRepublished():
+			r.quiet.WarnContext(ctx, "the inbox has skipped a message as a copy of an earlier one", m.logged())
+		case m.fault != nil:
 			r.log.WarnContext(ctx, "the inbox has set a message aside", m.logged(), "receiver", r.receiver(), "error", m.fault)
-		} else if m.isAnonymous() {
+		case m.isAnonymous():
 			r.quiet.WarnContext(ctx, "a message doesn't have a MessageId, so the inbox can't recognize its copies", m.logged())
 		}
 	}
-	const multiple = true
-	if err := r.channel.Ack(messages[len(messages)-1].DeliveryTag, multiple); err != nil {
-		return r.failAfter(err)
+	multiple := !errors.Is(messages[0].fault, errNearLimit)
+	if multiple {
+		messages = messages[len(messages)-1:]
+	}
+	for _, m := range messages {
+		if err := r.channel.Ack(m.DeliveryTag, multiple); err != nil {
+			return r.failAfter(err)
+		}
 	}
 	return nil
 }

@@ -76,21 +76,52 @@ func TestInboxUsesTheDedupeKeyOfAnEnvelope(t *testing.T) {
 	b.log.Want(b, 0, "WARN")
 }
 
-func TestInboxRecognizesWhatAnEarlierConsumerHasStored(t *testing.T) {
+func TestInboxTakesOverFromAConsumerThatUsedTheMessageID(t *testing.T) {
 	onEachBilling(t, func(b *billing) {
 		st := b.open()
-		for id, event := range map[string]any{
-			"1": waybill.Event{Name: "order.placed", Payload: orderMessage("", 1).Body},
-			"2": waybill.Event{Name: "order.audited", Payload: orderMessage("", 2).Body},
-		} {
-			_, err := st.FireAll(b.Context(), waybill.Envelope{Event: event, DedupeKey: id})
-			wantNoError(b, err)
-		}
-		b.publish("orders", orderMessage("1", 1), orderMessage("2", 2), orderMessage("1", 3))
-		stop := b.start(b.inbox(st, "orders", toOrder).Run)
+		_, err := st.FireAll(b.Context(), waybill.Envelope{Event: orderPlaced{ID: 1}, DedupeKey: "1"})
+		wantNoError(b, err)
+		b.publish("orders", orderMessages(1, 3)...)
+		stop := b.start(b.inbox(st, "orders", func(message amqp091.Delivery) (any, error) {
+			order, err := toOrder(message)
+			return waybill.Envelope{Event: order, DedupeKey: message.MessageId}, err
+		}).Run)
 		b.wantOrders(1, 2, 3)
 		b.wantSettled(stop)
 	})
+}
+
+func TestInboxLogsACopyThatWasPublishedAgain(t *testing.T) {
+	b := postgresBilling(t)
+	st := b.open()
+	b.publish("orders", orderMessage("lamp", 1), orderMessage("lamp", 0), orderMessage("lamp", 1), orderMessage("a", 2))
+	b.start(b.inbox(st, "orders", toOrder).Run)
+	b.wantOrders(1, 0, 2)
+	b.publish("orders", orderMessage("lamp", 0), orderMessage("b", 3))
+	b.wantOrders(1, 0, 2, 3)
+	b.log.Want(t, 2, "skipped a message as a copy", "message.id=lamp")
+}
+
+func TestMessageIDIsTheCorrelationID(t *testing.T) {
+	b := postgresBilling(t)
+	b.publish("orders", amqp091.Publishing{MessageId: "junk"}, orderMessage("plain", 1), orderMessage("envelope", 2),
+		orderMessage("event", 3), orderMessage(" space", 4), orderMessage("line\nbreak", 5))
+	b.start(b.inbox(b.open(), "orders", func(message amqp091.Delivery) (any, error) {
+		order, err := toOrder(message)
+		switch message.MessageId {
+		case "envelope":
+			return waybill.Envelope{Event: order, CorrelationID: "ours"}, err
+		case "event":
+			return &waybill.Event{Name: "order.placed", Payload: message.Body, CorrelationID: "ours"}, err
+		}
+		return order, err
+	}).Run)
+	b.wantOrders(span(1, 5)...)
+	for id, want := range map[string]int{"junk": 1, "plain": 1, "ours": 2} {
+		if n := b.db.Count("event WHERE correlation_id = '" + id + "'"); n != want {
+			t.Errorf("%d events have the correlation id %q, want %d", n, id, want)
+		}
+	}
 }
 
 func TestInboxKeepsTheTrace(t *testing.T) {
@@ -116,7 +147,7 @@ func TestInboxOnlyRejectsWhatTheFunctionRejects(t *testing.T) {
 	onEachBilling(t, func(b *billing) {
 		type undeclared struct{}
 		byID := waybill.KeyOf(func(order orderPlaced) string { return fmt.Sprint(100 / order.ID) }) // panics at 0
-		st := b.open(waybill.Options{Flow: &waybill.Flow{Key: byID, Ordered: true}})
+		st := b.open(waybill.Options{Flow: &waybill.Flow{Key: byID}})
 		var messages []amqp091.Publishing
 		for n, id := range []string{"permanent", "cancel", "error", "panic", "undeclared", "nil", "no JSON", "no key", "ack"} {
 			messages = append(messages, amqp091.Publishing{MessageId: id, Body: []byte("<confidential/>")}, orderMessage("good", n+1))

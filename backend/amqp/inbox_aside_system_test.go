@@ -1,0 +1,154 @@
+//go:build system || soak
+
+package amqp_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/store"
+)
+
+const logAside = "set a message aside"
+
+// openWithTargets opens a store with a receiver whose targets function fails if lookUp does.
+func (b *billing) openWithTargets(ordered bool, lookUp func(context.Context, orderPlaced) error) store.Store {
+	reg := billingRegistry()
+	targets := func(ctx context.Context, order orderPlaced) ([]waybill.Target, error) {
+		return []waybill.Target{{Name: "all"}}, lookUp(ctx, order)
+	}
+	var opts waybill.Options
+	if ordered {
+		opts.Flow = &waybill.Flow{Ordered: true}
+	}
+	waybill.OnEach(reg, "order.notify", targets, func(context.Context, orderPlaced, string) error { return nil }, opts)
+	return b.db.Open(reg)
+}
+
+func TestRestartsDoNotUseUpTheDeliveryLimit(t *testing.T) {
+	b := postgresBilling(t)
+	b.declare("limited", amqp091.Table{"x-queue-type": "quorum", "x-delivery-limit": 20})
+	b.publish("limited", orderMessages(1, 50)...)
+	st := b.openWithTargets(true, func(context.Context, orderPlaced) error { return errors.New("permission denied") })
+	inbox := b.inbox(st, "limited", toOrder)
+	inbox.SetLimits(time.Hour, time.Minute)
+	for range 10 {
+		before := len(b.log.Lines(logStuck))
+		stop := b.start(inbox.Run)
+		b.awaitLog(before+1, logStuck)
+		stop()
+		poll.Until(t, "the messages are back", func() bool { return b.state("limited").Messages == 50 })
+	}
+	b.log.Want(t, 0, logAside)
+	stop := b.start(inbox.Run)
+	b.awaitLog(50, logAside, "10 times")
+	stop()
+
+	repaired := b.open()
+	b.inbox(repaired, "limited", toOrder)
+	b.start(func(ctx context.Context) error {
+		return bridge.Run(ctx, repaired, local.New(), bridge.Options{Logger: b.options.Logger})
+	})
+	poll.Until(t, "the receiver gets all orders", func() bool { return b.db.Count("history WHERE receiver = 'order.book'") == 50 })
+}
+
+// A message that is moved back from a dead-letter queue can still have the header.
+func TestInboxIgnoresADeliveryCountFromThePublisher(t *testing.T) {
+	b := postgresBilling(t)
+	b.declare("classic", nil)
+	messages := orderMessages(1, 2)
+	messages[0].Headers = amqp091.Table{"x-delivery-count": int64(20)}
+	b.publish("classic", messages...)
+	b.start(b.inbox(b.open(), "classic", toOrder).Run)
+	b.wantOrders(1, 2)
+}
+
+func TestInboxGetsPastATargetsFunctionThatIsTooSlow(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"query", "function"} {
+		t.Run(name, func(t *testing.T) {
+			b := postgresBilling(t)
+			st := b.openWithTargets(true, func(ctx context.Context, order orderPlaced) (err error) {
+				if order.ID == 1 && name == "query" {
+					_, err = b.db.SQL().ExecContext(ctx, "DO $$ BEGIN RAISE query_canceled; END $$")
+				} else if order.ID == 1 {
+					<-ctx.Done()
+				}
+				return err
+			})
+			inbox := b.inbox(st, "orders", toOrder)
+			inbox.SetLimits(time.Millisecond, time.Second)
+			b.publish("orders", orderMessages(1, 2)...)
+			stop := b.start(inbox.Run)
+			b.wantOrders(2)
+			b.wantSettled(stop)
+			b.log.Want(t, 1, logAside, "message.id=1")
+		})
+	}
+}
+
+func TestInboxKeepsTheOrderWhileATargetsFunctionFails(t *testing.T) {
+	onEachBilling(t, func(b *billing) {
+		st := b.openWithTargets(true, func(context.Context, orderPlaced) error {
+			if len(b.log.Lines(logStuck))+len(b.log.Lines(logAside)) < 3 {
+				return errors.New("connection refused")
+			}
+			return nil
+		})
+		inbox := b.inbox(st, "orders", toOrder)
+		inbox.SetLimits(time.Hour, time.Minute)
+		b.publish("orders", orderMessages(1, 5)...)
+		b.start(inbox.Run)
+		b.wantOrders(span(1, 5)...)
+	})
+}
+
+func TestInboxDoesNotWaitForATargetsFunctionIfNothingIsOrdered(t *testing.T) {
+	b := postgresBilling(t)
+	st := b.openWithTargets(false, func(context.Context, orderPlaced) error { return errors.New("no such customer") })
+	inbox := b.inbox(st, "orders", toOrder)
+	inbox.SetLimits(time.Hour, time.Minute)
+	b.publish("orders", orderMessages(1, 20)...)
+	b.start(inbox.Run)
+	b.awaitLog(20, logAside, "no such customer")
+}
+
+// outage fails each call until it is over, which is right after the fourth attempt to fire.
+type outage struct {
+	store.Store
+	attempts atomic.Int64
+}
+
+func (o *outage) FireAll(ctx context.Context, events ...any) ([]int64, error) {
+	if o.attempts.Add(1) <= 4 {
+		return nil, errors.New("connection refused")
+	}
+	return o.Store.FireAll(ctx, events...)
+}
+
+func (o *outage) Transaction(ctx context.Context, name string, f func(context.Context, any, store.Store) error) error {
+	if n := o.attempts.Load(); n > 0 && n < 4 {
+		return errors.New("connection refused")
+	}
+	return o.Store.Transaction(ctx, name, f)
+}
+
+func TestTheEndOfAnOutageSetsNothingAside(t *testing.T) {
+	b := postgresBilling(t)
+	inbox := b.inbox(&outage{Store: b.open()}, "orders", toOrder)
+	inbox.SetLimits(0, time.Minute)
+	b.publish("orders", orderMessage("1", 1))
+	stop := b.start(inbox.Run)
+	poll.Until(t, "the message is stored", func() bool { return b.db.Count("event") > 0 })
+	b.wantSettled(stop)
+	b.log.Want(t, 0, logAside)
+}
