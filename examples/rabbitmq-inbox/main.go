@@ -39,8 +39,13 @@ func (b bookings) add(ctx context.Context, order OrderPlaced) error {
 
 func toEvent(message amqp091.Delivery) (any, error) {
 	var order OrderPlaced
-	err := json.Unmarshal(message.Body, &order)
-	return order, err
+	if err := json.Unmarshal(message.Body, &order); err != nil {
+		return nil, err
+	}
+	if order.ID == 0 { // null and {} are valid JSON
+		return nil, errors.New("the order doesn't have an id")
+	}
+	return order, nil
 }
 
 func consume(ctx context.Context, st store.Store) error {

@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -30,16 +32,24 @@ func TestManualHasThisCode(t *testing.T) {
 	}
 }
 
+func TestAnEmptyOrderIsRefused(t *testing.T) {
+	for _, body := range []string{"null", "{}"} {
+		if _, err := toEvent(amqp091.Delivery{Body: []byte(body)}); err == nil {
+			t.Errorf("%s has become an order", body)
+		}
+	}
+}
+
 // Two replicas read the queue. Each round publishes some orders, and causes a fault as soon as the first is booked.
 // Every tenth message is followed by a copy of an earlier one, and every hundredth commit of a booking fails.
 func TestEachOrderIsBookedOnce(t *testing.T) {
-	orders, rounds := soak.Size(1000, 10_000), soak.Size(5, 20)
+	orders, rounds := soak.Size(500, 10_000), soak.Size(5, 20)
 	program := filepath.Join(t.TempDir(), "inbox")
 	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	broker := services.OwnRabbitMQ(t)
-	publish(t, broker.URL, 1, 0)
+	broker := newBroker(t)
+	publish(t, broker.url, 1, 0)
 	database := services.OwnPostgres(t)
 	database.Exec(`ALTER ROLE waybill SET search_path = public`) // or the role would use the schema of the same name
 	database.Exec(`CREATE TABLE bookings (order_id bigint, cents bigint)`, `CREATE SEQUENCE commits`,
@@ -53,7 +63,7 @@ func TestEachOrderIsBookedOnce(t *testing.T) {
 		for i, replica := range replicas {
 			if replica == nil || !replica.Running() {
 				cmd := exec.Command(program)
-				cmd.Env = append(os.Environ(), "DATABASE_URL="+database.URL, "RABBITMQ_URL="+broker.URL)
+				cmd.Env = append(os.Environ(), "DATABASE_URL="+database.URL, "RABBITMQ_URL="+broker.replicaURL)
 				started := must(process.Start(cmd))
 				replicas[i] = started
 				t.Cleanup(func() {
@@ -80,25 +90,28 @@ func TestEachOrderIsBookedOnce(t *testing.T) {
 			}
 		}
 	}
-	const outage = 5 * time.Second
+	outage := soak.Size(time.Second, 5*time.Second)
 	faults := []func(){
 		func() { replicas[0].Kill(); replicas[1].Kill() },
 		func() { database.Crash(); time.Sleep(outage); database.Start() },
 		deploy,
-		func() { broker.Stop(); broker.Start() },
+		broker.restart,
 		func() { database.Stop(); replicas[0].Kill(); supervise(); time.Sleep(outage); database.Start() },
-		func() { broker.Kill(); broker.Start() }, // last, because RabbitMQ 3.10 can lose a queue that is new
+		broker.crash, // last, because RabbitMQ 3.10 can lose a queue that is new
 	}
 	for round := range rounds {
 		first, last := round*orders/rounds+1, (round+1)*orders/rounds
 		middle := (first + last) / 2
-		publish(t, broker.URL, first, middle)
+		publish(t, broker.url, first, middle)
 		await("a booking of this round", fmt.Sprint("max(order_id) >= ", first, " FROM bookings"))
-		publish(t, broker.URL, middle+1, last) // so that the fault also meets messages that aren't stored yet
+		publish(t, broker.url, middle+1, last) // so that the fault also meets messages that aren't stored yet
 		faults[round%len(faults)]()
 	}
+	if !soak.Full { // instead of waiting for the leases of the replicas that were killed
+		database.Exec(`UPDATE waybill.delivery SET lease_expires_at = now() WHERE lease_expires_at > now()`)
+	}
 	await("all bookings", fmt.Sprint("count(DISTINCT order_id) = ", orders, " FROM bookings"))
-	poll.Until(t, "the queue is empty", func() bool { return publish(t, broker.URL, 1, 0).Messages == 0 })
+	poll.Until(t, "the queue is empty", func() bool { return publish(t, broker.url, 1, 0).Messages == 0 })
 	await("all deliveries", "count(*) = 0 FROM waybill.delivery")
 	deploy()
 	var bookings, events int
@@ -106,6 +119,25 @@ func TestEachOrderIsBookedOnce(t *testing.T) {
 	if err := pool.QueryRow(t.Context(), count).Scan(&bookings, &events); err != nil || bookings != orders || events != orders {
 		t.Errorf("%d bookings and %d events for %d orders: %v", bookings, events, orders, err)
 	}
+}
+
+type testBroker struct {
+	url, replicaURL string
+	restart, crash  func()
+}
+
+// newBroker only starts its own RabbitMQ in a soak, because that is slow. Otherwise its faults cut the connections.
+func newBroker(t *testing.T) testBroker {
+	if soak.Full {
+		node := services.OwnRabbitMQ(t)
+		return testBroker{node.URL, node.URL, func() { node.Stop(); node.Start() }, func() { node.Kill(); node.Start() }}
+	}
+	direct := services.RabbitMQ(t)
+	proxied := must(url.Parse(direct))
+	proxy := fault.NewProxy(t, proxied.Host)
+	proxied.Host = proxy.Addr()
+	cut := func() { proxy.Cut(); time.Sleep(time.Second); proxy.Restore() }
+	return testBroker{direct, proxied.String(), cut, cut}
 }
 
 // publish declares the queue, and returns its state. It waits until RabbitMQ has confirmed the orders.
