@@ -4,7 +4,6 @@ package cronspec
 import (
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -17,10 +16,15 @@ const maxLength = 1000
 
 // Spec is a cron line or an interval. All of its times are whole seconds.
 type Spec struct {
-	text  string
-	every int64              // seconds; 0 for a cron line
-	line  *cron.SpecSchedule // it is applied to the readings of a wall clock, given in UTC
-	zone  *time.Location
+	text string
+	zone *time.Location
+
+	line     *cron.SpecSchedule // it is applied to the readings of a wall clock, given in UTC; nil for an interval
+	onlyLast uint64             // the days of the month that line only has because they can be the last one
+
+	every    int64 // seconds; 0 for a cron line
+	hasStart bool
+	start    int64 // a reading of the wall clock
 
 	// Warnings say where the line may mean something else than intended, and what to write instead.
 	Warnings []string
@@ -29,70 +33,59 @@ type Spec struct {
 // String returns the spec without needless spaces. Parse reads it.
 func (s *Spec) String() string { return s.text }
 
-// Parse reads five fields or a name such as @daily, optionally after CRON_TZ=ZONE. It also reads
-// an interval such as "@every 90s". Its error has the remedy, and does not repeat the text.
+// Parse reads five fields, a name such as @daily, or an interval such as "@every 14d from 2027-01-08 09:00", optionally
+// after CRON_TZ=ZONE. Its error has the remedy, and does not repeat the text.
 func Parse(text string) (*Spec, error) {
-	fields := strings.Fields(text)
-	text = strings.Join(fields, " ")
-	switch {
-	case len(text) > maxLength:
-		return nil, fmt.Errorf("it has %d bytes: the limit is %d", len(text), maxLength)
-	case strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII || unicode.IsControl(r) }):
-		return nil, errors.New("it has control characters or non-ASCII characters: remove them")
-	case len(fields) > 0 && fields[0] == "@every":
-		return parseInterval(strings.Join(fields[1:], ""))
+	fields, err := split(text)
+	if err != nil {
+		return nil, err
 	}
-	s := &Spec{text: text, zone: time.UTC}
-	var err error
-	if name, ok := strings.CutPrefix(strings.TrimPrefix(text, "CRON_"), "TZ="); ok {
+	s := &Spec{text: strings.Join(fields, " "), zone: time.UTC}
+	var zoneField string
+	if name, ok := strings.CutPrefix(strings.TrimPrefix(s.text, "CRON_"), "TZ="); ok {
 		name, _, _ = strings.Cut(name, " ")
 		if s.zone, err = loadZone(name); err != nil {
 			return nil, err
 		}
-		fields = fields[1:]
+		zoneField, fields = fields[0], fields[1:]
 	}
-	if err := s.readLine(fields); err != nil {
+	if len(fields) > 0 && fields[0] == "@every" {
+		err = s.readInterval(zoneField, fields[1:])
+	} else {
+		err = s.readLine(fields)
+	}
+	if err != nil {
 		return nil, err
-	}
-	if s.match(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Unix()).IsZero() {
-		return nil, errors.New("this date never occurs: correct the day or the month")
 	}
 	return s, nil
 }
 
-func parseInterval(text string) (*Spec, error) {
-	every, err := time.ParseDuration(daysAsHours(text))
-	switch {
-	case err != nil:
-		return nil, errors.New("write the interval with s, m, h or d, as in @every 1h30m or @every 7d")
-	case every < time.Second || every%time.Second != 0:
-		return nil, fmt.Errorf("an interval of %s is not allowed: use whole seconds, and at least 1s", every)
+// split stops at the limit, because the fields of a huge text would take several times its size in memory.
+func split(text string) (fields []string, err error) {
+	length := 0
+	for field := range strings.FieldsSeq(text) {
+		length += len(field)
+		if length+len(fields) > maxLength { // with one space between the fields
+			return nil, fmt.Errorf("it has %d bytes: the limit is %d", len(text), maxLength)
+		}
+		if strings.ContainsFunc(field, func(r rune) bool { return r > unicode.MaxASCII || unicode.IsControl(r) }) {
+			return nil, errors.New("it has control characters or non-ASCII characters: remove them")
+		}
+		fields = append(fields, field)
 	}
-	text = strings.Replace(strings.Replace(every.String(), "m0s", "m", 1), "h0m", "h", 1)
-	return &Spec{text: "@every " + text, every: int64(every / time.Second)}, nil
+	return fields, nil
 }
 
-// daysAsHours turns 2d12h into 48h12h, because Go's durations have no days.
-func daysAsHours(text string) string {
-	number, rest, found := strings.Cut(text, "d")
-	days, err := strconv.ParseUint(number, 10, 32)
-	if !found || err != nil {
-		return text
-	}
-	return fmt.Sprintf("%dh%s", 24*days, rest)
-}
+// advice is the end of an error's text that only a developer can follow.
+type advice string
 
-func loadZone(name string) (*time.Location, error) {
-	if name == "" || name == "Local" || name == "localtime" {
-		return nil, errors.New("name the time zone, as in CRON_TZ=Europe/Berlin, because machines can have different ones")
+func (a advice) Error() string { return string(a) }
+
+// ParseForCustomer is like Parse, but anyone can understand its errors, except for ErrNoZoneFiles.
+func ParseForCustomer(text string) (*Spec, error) {
+	spec, err := Parse(text)
+	if end, ok := errors.AsType[advice](err); ok {
+		return nil, errors.New(strings.TrimSuffix(err.Error(), string(end)))
 	}
-	zone, err := time.LoadLocation(name)
-	if err == nil {
-		return zone, nil
-	}
-	remedy := "use a name such as Europe/Berlin" // the name can come from a customer
-	if _, err := time.LoadLocation("Europe/Berlin"); err != nil {
-		remedy = `this machine has no zone files, so install tzdata or import _ "time/tzdata"`
-	}
-	return nil, fmt.Errorf("time zone %.60q is unknown: %s", name, remedy)
+	return spec, err
 }

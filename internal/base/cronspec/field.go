@@ -15,12 +15,13 @@ type unit struct {
 	first, last int
 	names       []string // of the values, from the first on
 	lastIsFirst bool     // Sunday is 0 and 7
+	hasLastDay  bool     // it can have an L
 }
 
 var units = []unit{
 	minute:   {name: "minute", last: 59},
 	hour:     {name: "hour", last: 23},
-	monthDay: {name: "day of the month", first: 1, last: 31},
+	monthDay: {name: "day of the month", first: 1, last: 31, hasLastDay: true},
 	month: {name: "month", first: 1, last: 12, names: strings.Fields(
 		"january february march april may june july august september october november december")},
 	weekday: {name: "day of the week", last: 7, lastIsFirst: true, names: strings.Fields(
@@ -39,6 +40,7 @@ func (u unit) count() int {
 type field struct {
 	bits      uint64 // one for each value
 	plainStar bool   // its list has a * without a step
+	lastDay   bool   // its list has an L
 	longStep  int    // a step that is longer than the field, as in */90; or 0
 }
 
@@ -49,6 +51,10 @@ func (u unit) read(text string, chance int) (f field, err error) {
 	for item := range strings.SplitSeq(text, ",") {
 		if item == "" {
 			return f, errors.New("a value of the list is empty: remove a comma")
+		}
+		if u.hasLastDay && strings.EqualFold(item, "L") {
+			f.lastDay = true
+			continue
 		}
 		text, stepText, hasStep := strings.Cut(item, "/")
 		step := 1
@@ -137,11 +143,11 @@ func (u unit) readValue(text string) (int, error) {
 		return 0, errors.New("# is not supported: write the days of the month and end the line with &, " +
 			"as in '0 6 1-7 * mon&' for the first Monday, or with 8-14 for the second")
 	case lastDay.MatchString(lower):
-		return 0, errors.New("the letter L is not supported: fire on day 1 of the next month, " +
-			"or on each day that can be the last, such as 28-31, and let the receiver check the date")
+		return 0, fmt.Errorf("the letter L can only stand for the last day of the month, as in '0 9 L * *'%w",
+			advice(": for other days near the end, fire on each one that is possible, and let the receiver check the date"))
 	case workday.MatchString(lower):
-		return 0, errors.New("the letter W is not supported: fire on each day that can be the nearest workday, " +
-			"as in '0 6 14-16 * mon-fri&', and let the receiver check the date")
+		return 0, fmt.Errorf("the letter W is not supported%w", advice(": fire on each day that can be the nearest workday, "+
+			"as in '0 6 14-16 * mon-fri&', and let the receiver check the date"))
 	case u.names != nil:
 		return 0, fmt.Errorf("%.20q is not valid: write a number from %d to %d, or a name such as %.3s",
 			text, u.first, u.last, u.names[0])

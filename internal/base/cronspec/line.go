@@ -32,6 +32,9 @@ const (
 // bothDaysBit in the days of the month makes the library require both fields of days, and not either.
 const bothDaysBit = 1 << 63
 
+// possibleLastDays stands in for L, which the library doesn't know.
+const possibleLastDays = 1<<28 | 1<<29 | 1<<30 | 1<<31
+
 // readLine reads the lines of cron, and those of the library, which Asynq uses too. The library only
 // finds the times, because its parser refuses much of what cron reads.
 func (s *Spec) readLine(texts []string) error {
@@ -61,20 +64,24 @@ func (s *Spec) readLine(texts []string) error {
 	if bothDays || s.needsBothDays(texts, fields) {
 		s.line.Dom |= bothDaysBit
 	}
+	if fields[monthDay].lastDay {
+		s.onlyLast = possibleLastDays &^ s.line.Dom
+		s.line.Dom |= possibleLastDays
+	}
+	if s.match(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).Unix()).IsZero() {
+		return errors.New("this date never occurs: correct the day or the month")
+	}
 	return nil
 }
 
 // fiveFields replaces a name such as @daily by its fields.
 func fiveFields(texts []string) ([]string, error) {
-	if len(texts) > 0 && texts[0] == "@every" {
-		return nil, errors.New("an interval has no time zone: remove it, or write a cron line")
-	}
 	if len(texts) == 1 && strings.HasPrefix(texts[0], "@") {
 		name := strings.ToLower(texts[0])
 		switch {
 		case name == "@reboot":
-			return nil, errors.New("all processes share a schedule, so it has no @reboot: " +
-				"fire the event when your program starts, with FireNow or `bridge fire`")
+			return nil, fmt.Errorf("@reboot is not supported%w", advice(", because all processes share a schedule: "+
+				"fire the event when your program starts, with FireNow or `bridge fire`"))
 		case namedLines[name] == "":
 			return nil, errors.New("the name is unknown: use @hourly, @daily, @weekly, @monthly, @yearly, " +
 				"or @every with an interval")
@@ -87,8 +94,13 @@ func fiveFields(texts []string) ([]string, error) {
 	if line := withZoneFirst(texts); line != "" {
 		return nil, fmt.Errorf("a time zone goes first, after CRON_TZ=: write '%s'", line)
 	}
+	var quartz string
+	if len(texts) > len(units) && strings.ContainsAny(texts[len(units)], "1234567") {
+		quartz = "; if the expression comes from Quartz, where 2 is Monday and not Tuesday, also write the days of the " +
+			"week as names, such as mon"
+	}
 	return nil, fmt.Errorf("write 5 fields instead of %d: minute, hour, day of the month, month and day of the week, "+
-		"without seconds, a year or a command; a time zone goes first, as in CRON_TZ=Europe/Berlin", len(texts))
+		"without seconds, a year or a command; a time zone goes first, as in CRON_TZ=Europe/Berlin%s", len(texts), quartz)
 }
 
 // withZoneFirst corrects a line whose extra field is a time zone, and otherwise returns "". If we only asked for five
