@@ -122,6 +122,16 @@ func TestInboxDoesNotWaitForATargetsFunctionIfNothingIsOrdered(t *testing.T) {
 	b.awaitLog(20, logAside, "no such customer")
 }
 
+func TestInboxDoesNotWaitForAKeyFunction(t *testing.T) {
+	b := postgresBilling(t)
+	noKey := waybill.KeyOf(func(orderPlaced) string { return "" })
+	inbox := b.inbox(b.open(waybill.Options{Flow: &waybill.Flow{Key: noKey, Ordered: true}}), "orders", toOrder)
+	inbox.SetLimits(time.Hour, time.Minute)
+	b.publish("orders", orderMessages(1, 20)...)
+	b.start(inbox.Run)
+	b.awaitLog(20, logAside)
+}
+
 // outage fails each call until it is over, which is right after the fourth attempt to fire.
 type outage struct {
 	store.Store

@@ -49,19 +49,22 @@ func (i *Inbox) write(ctx context.Context, st store.Store, messages ...*inboxMes
 var onBehalf = relayed.Firing{Subscribed: func(string, string) bool { return false }, Guard: markTargetsError}
 
 // targetsError is the failure of a key or targets function, as opposed to one of the store.
-type targetsError struct{ error }
+type targetsError struct {
+	error
+	receiver string
+}
 
 func (e targetsError) Unwrap() error { return e.error }
 
 func isOfTargets(err error) bool { return errors.As(err, new(targetsError)) }
 
-func markTargetsError(ctx context.Context, _ string, plan func(context.Context) error) (bool, error) {
+func markTargetsError(ctx context.Context, receiver string, plan func(context.Context) error) (bool, error) {
 	call := func() (err error) {
 		defer panics.Catch(&err)
 		return cmp.Or(plan(ctx), ctx.Err()) // a slow function may have ignored its context
 	}
 	if err := call(); err != nil {
-		return false, targetsError{err}
+		return false, targetsError{err, receiver}
 	}
 	return false, nil
 }
@@ -71,7 +74,17 @@ func (i *Inbox) isAtFault(ctx context.Context, m *inboxMessage, err error) bool 
 	if sqldb.KindOf(err) == sqldb.BadRequest || errors.Is(err, waybill.ErrDuplicate) || isTooLarge(err) {
 		return true
 	}
-	return i.validate(ctx, m) != nil
+	return i.isOfKey(err) || i.validate(ctx, m) != nil
+}
+
+// isOfKey reports whether a key function has failed. Unlike a targets function, that only depends on the event.
+func (i *Inbox) isOfKey(err error) bool {
+	failure, isOfFunction := errors.AsType[targetsError](err)
+	if !isOfFunction {
+		return false
+	}
+	receiver := i.store.Info().Registry.Receiver(failure.receiver)
+	return receiver != nil && receiver.Flow != nil && receiver.Flow.Key != nil
 }
 
 // validate checks the event without calling key or targets functions.
@@ -92,7 +105,7 @@ func isLocked(err error) bool {
 }
 
 // patienceWith returns how long a message can fail with err before it is set aside. Without an ordered receiver, there
-// is no reason to hold up other messages for a key or targets function.
+// is no reason to hold up other messages for a targets function.
 func (i *Inbox) patienceWith(err error) time.Duration {
 	isOrdered := func(r *waybill.Receiver) bool { return r.Flow != nil && r.Flow.Ordered }
 	if isOfTargets(err) && !slices.ContainsFunc(i.store.Info().Registry.Receivers(""), isOrdered) {

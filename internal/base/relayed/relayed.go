@@ -36,7 +36,7 @@ type Firing struct {
 	Planned bool
 	// Deadline ends the wait for key and targets functions, unless it is zero. See Call.
 	Deadline time.Time
-	// Guard is set for a failure event.
+	// Guard is set for a failure event, and by the RabbitMQ Inbox.
 	Guard Guard
 	// OwnTransaction is set while Waybill begins and uses a transaction for one of its own steps. Such a transaction
 	// doesn't wait for the application's pool, and its acks don't wait for locked rows.
