@@ -2,6 +2,7 @@ package cronspec_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -189,4 +190,16 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("after %s comes %s, and the latest time is %s", now, next, spec.Latest(now, next))
 		}
 	})
+}
+
+// It counts the allocations of the whole process, so it can't run in parallel.
+func TestHugeTextIsNotSplit(t *testing.T) {
+	text := strings.Repeat("1 ", 5_000_000)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := cronspec.Parse(text)
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; err == nil || used > uint64(len(text)) {
+		t.Errorf("Parse has allocated %d bytes, and returns %v", used, err)
+	}
 }
