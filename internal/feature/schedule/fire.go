@@ -122,7 +122,8 @@ var ErrRaces = errors.New("other processes keep changing its row")
 
 // checkClock warns once when the schedule begins to leave out times.
 func (e *entry) checkClock(spec *cronspec.Spec, now time.Time) {
-	stopped := leavesOutTimes(spec, e.next, now)
+	// A time is also left out if a process with other zone files has fired it early.
+	stopped := e.firedFor.After(now) && leavesOutTimes(spec, e.next, now)
 	if stopped && !e.stopped {
 		e.log.Warn("schedule is skipping times, because the database's clock was set back: see `bridge status`",
 			"next", e.next)

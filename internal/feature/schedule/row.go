@@ -35,7 +35,7 @@ const formerFor = 24 * time.Hour
 // was set back, because no time before FiredFor fires. Two minutes of that are harmless.
 func LeavesOutTimes(l Line, now time.Time) bool {
 	spec, err := cronspec.Parse(l.Spec)
-	return err == nil && leavesOutTimes(spec, l.Next, now)
+	return err == nil && leavesOutTimes(spec, spec.OwnTime(l.Next), now)
 }
 
 func leavesOutTimes(spec *cronspec.Spec, next, now time.Time) bool {
@@ -61,15 +61,15 @@ func plan(row Row, spec *cronspec.Spec, own, now time.Time) step {
 	case !starts:
 		pending = own
 	case row.Current.Spec == text:
-		pending = row.Current.Next
+		pending = spec.OwnTime(row.Current.Next)
 	case row.Former.Spec == text && now.Sub(row.Former.Next) <= formerFor:
-		pending = row.Former.Next
+		pending = spec.OwnTime(row.Former.Next)
 	}
 	// The row may have been changed by hand, or the clock was set back.
 	if pending.IsZero() || leavesOutTimes(spec, pending, now) {
 		pending = spec.Next(now)
 	}
-	after := clock.Latest(pending.Add(-time.Second), row.FiredFor)
+	after := clock.Latest(pending.Add(-time.Second), firedUntil(row, spec))
 	after = clock.Latest(after, pausedUntil(row.Pause, now))
 	s := step{at: spec.Latest(after, now), next: spec.Next(clock.Latest(after, now))}
 	if !s.at.IsZero() {
@@ -89,6 +89,19 @@ func plan(row Row, spec *cronspec.Spec, own, now time.Time) step {
 	}
 	s.row = row
 	return s
+}
+
+// firedUntil returns the latest time that must not fire again. That is FiredFor, unless a process with other zone files
+// has fired one of our times early. FiredFor can also come from another spec, so it only stands for our time if the line
+// of our spec has moved past that time too.
+func firedUntil(row Row, spec *cronspec.Spec) time.Time {
+	own := spec.OwnTime(row.FiredFor)
+	for _, line := range []Line{row.Current, row.Former} {
+		if line.Spec == spec.String() && spec.OwnTime(line.Next).After(own) {
+			return clock.Latest(own, row.FiredFor)
+		}
+	}
+	return row.FiredFor
 }
 
 // pausedUntil returns the last time that a pause has cost so far, or zero. It also counts after the pause, because no
