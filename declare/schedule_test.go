@@ -64,6 +64,16 @@ func TestCronLineWithTwoMeaningsWarns(t *testing.T) {
 	log.Want(t, 1, "line=2", "'0 0 1-31/2 * 1'", "'0 0 */2 * 1&'")
 }
 
+func TestLastDayAndIntervalWithAStart(t *testing.T) {
+	t.Parallel()
+	for _, spec := range []string{"0 9 L * *", "CRON_TZ=Europe/Berlin @every 14d from 2027-01-08 09:00"} {
+		reg, err := load(t, fmt.Sprintf("schedules: [{name: report, event: report.due, cron: %q}]", spec))
+		if err != nil || reg.Schedules()[0].Spec != spec {
+			t.Errorf("%s: %v", spec, err)
+		}
+	}
+}
+
 func TestMistakesOfSchedules(t *testing.T) {
 	t.Parallel()
 	reg, err := load(t, `schedules:

@@ -112,6 +112,7 @@ func TestInvalidInputLeavesTheTransactionUsable(t *testing.T) {
 			{"a", "0 0 30 2 *", "never occurs"},
 			{"a", "CRON_TZ=Europe/Atlantis 0 6 * * *", `time zone "Europe/Atlantis" is unknown`},
 			{"a", "@every 59s", "less than a minute apart"},
+			{"a", "@every 59s from 2199-01-01 00:00", "less than a minute apart"},
 			{"a", "0 6 * * *\x00", "control characters"},
 			{"", atSix, "the key is empty"},
 			{strings.Repeat("é", 128), atSix, "has 256 bytes"},

@@ -24,7 +24,8 @@ import (
 )
 
 // ErrInvalid matches the errors for an expression or a key that can't be used. Their text says what to correct, and only
-// quotes the input, so you can show it to whoever entered that. Your transaction can continue.
+// quotes the input, so you can show it to whoever entered that. Your transaction can continue. A problem of the machine,
+// such as missing zone files, doesn't match it.
 var ErrInvalid = feature.ErrInvalid
 
 // Set gives a key its times, or changes them, as part of your transaction. The name is that of a schedule which your
@@ -66,5 +67,5 @@ func describe(verb, name, key string, err error) error {
 	if err == nil || errors.Is(err, ErrInvalid) {
 		return err
 	}
-	return fmt.Errorf("%s key %q of schedule %.255q: %w", verb, key, name, err)
+	return fmt.Errorf("%s key %.255q of schedule %.255q: %w", verb, key, name, err)
 }

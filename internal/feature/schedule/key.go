@@ -52,14 +52,23 @@ func CheckKey(key string) error {
 }
 
 func parseKeySpec(text string) (*cronspec.Spec, error) {
-	spec, err := cronspec.Parse(text)
+	spec, err := cronspec.ParseForCustomer(text)
 	if err != nil {
-		return nil, invalid(fmt.Sprintf("cron expression %.80q: %v", text, err))
+		return nil, specError(text, err)
 	}
 	if first := spec.Next(time.Now()); spec.Next(first).Sub(first) < time.Minute {
 		return nil, invalid(fmt.Sprintf("the times of %.80q are less than a minute apart: use a longer interval", text))
 	}
 	return spec, nil
+}
+
+// specError doesn't blame the customer for a problem of the machine.
+func specError(text string, err error) error {
+	err = fmt.Errorf("cron expression %.80q: %w", text, err)
+	if errors.Is(err, cronspec.ErrNoZoneFiles) {
+		return err
+	}
+	return invalid(err.Error())
 }
 
 // KeyChange has the arguments of schedule.Set.

@@ -1,0 +1,34 @@
+package schedule
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/waybill-go/waybill/internal/base/cronspec"
+	"github.com/waybill-go/waybill/internal/test/logtest"
+)
+
+func TestMissingZoneFilesAreNotTheCustomersMistake(t *testing.T) {
+	t.Parallel()
+	err := specError("CRON_TZ=Asia/Tokyo @daily", fmt.Errorf("time zone is unknown: %w", cronspec.ErrNoZoneFiles))
+	if errors.Is(err, ErrInvalid) || !errors.Is(err, cronspec.ErrNoZoneFiles) {
+		t.Errorf("%v matches the wrong error", err)
+	}
+}
+
+func TestKeysWarnOnceForEachExpression(t *testing.T) {
+	t.Parallel()
+	logger, log := logtest.New()
+	warned := warnedSpecs{}
+	for step := range 500 {
+		spec, err := parseKeySpec(fmt.Sprintf("*/%d * * * *", step+1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		warned.warnOnce(logger, "acme", spec)
+		warned.warnOnce(logger, "globex", spec)
+	}
+	log.Want(t, 1, "key=acme", `spec="*/90 * * * *"`, "@every 90m")
+	log.Want(t, maxWarnedSpecs, "level=WARN")
+}
