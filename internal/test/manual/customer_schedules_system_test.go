@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"testing"
 	"time"
@@ -40,10 +41,31 @@ func saveSettings(ctx context.Context, st *postgres.Store, tx pgx.Tx, customer, 
 	if cron == "" {
 		return schedule.Delete(ctx, st, tx, "report", customer)
 	}
-	if !strings.HasPrefix(cron, "@every") { // an interval can't have a zone
+	if !strings.HasPrefix(cron, "@every") || strings.Contains(cron, " from ") { // only an interval with a start has a zone
 		cron = "CRON_TZ=" + zone + " " + cron
 	}
 	return schedule.Set(ctx, st, tx, "report", customer, cron)
+}
+
+// repeatCron takes the date and time that the customer has entered for the first report.
+func repeatCron(repeat string, first time.Time) (string, error) {
+	from := " from " + first.Format("2006-01-02 15:04")
+	switch repeat {
+	case "daily":
+		return "@every 1d" + from, nil
+	case "weekly":
+		return "@every 7d" + from, nil
+	case "every second week":
+		return "@every 14d" + from, nil
+	case "last day of the month": // it begins this month, because a cron expression doesn't have a start
+		return fmt.Sprintf("%d %d L * *", first.Minute(), first.Hour()), nil
+	}
+	return "", fmt.Errorf("%q is not one of the choices", repeat)
+}
+
+func nightlyCron(customer string) string {
+	minutes := crc32.ChecksumIEEE([]byte(customer)) % 180
+	return fmt.Sprintf("@every 1d from 2020-01-01 %02d:%02d", 3+minutes/60, minutes%60)
 }
 
 func moveSchedules(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, customers []string) (failed error) {
@@ -87,7 +109,7 @@ func saveDigestTime(ctx context.Context, st *postgres.Store, tx pgx.Tx, user, cr
 
 func TestExamplesOfCustomerSchedules(t *testing.T) {
 	t.Parallel()
-	for _, heading := range []string{"# A schedule", "## Move existing"} {
+	for _, heading := range []string{"# A schedule", "## Build a", "## Spread", "## Move existing"} {
 		checkExample(t, "customer_schedules_system_test.go", "customer-schedules.md", heading)
 	}
 	must := func(err error) {
@@ -125,6 +147,56 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 	}
 	if len(reportsSent) != 2 || reportsSent[0].Hour() != 21 {
 		t.Errorf("sent reports for %v, want two for 06:00 in Tokyo", reportsSent)
+	}
+}
+
+// The customers save their form again twice a day. Berlin's clocks change on 28 March.
+func TestExampleOfARepeatForm(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry()
+		declareReports(reg)
+		sent := map[string][]string{}
+		waybill.On(reg, "report.mail", func(_ context.Context, due ReportDue) error {
+			sent[due.Customer] = append(sent[due.Customer], due.At.Format("01-02T15"))
+			return nil
+		})
+		st, err := postgres.Open(ctx, pool, reg)
+		noError(t, err)
+		waybilltest.Use(t, st)
+		first := time.Date(2060, 3, 19, 9, 0, 0, 0, time.UTC)
+		waybilltest.Advance(t, st, time.Until(first.Add(-3*24*time.Hour-2*time.Hour)))
+		for range 36 {
+			for _, repeat := range []string{"daily", "weekly", "every second week", "last day of the month"} {
+				cron, err := repeatCron(repeat, first)
+				noError(t, err)
+				noError(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return saveSettings(ctx, st, tx, repeat, cron, "Europe/Berlin") }))
+			}
+			waybilltest.Advance(t, st, 12*time.Hour)
+			waybilltest.Deliver(t, st)
+		}
+		for repeat, want := range map[string]string{
+			"weekly": "[03-19T08 03-26T08 04-02T07]", "every second week": "[03-19T08 04-02T07]", "last day of the month": "[03-31T07]",
+		} {
+			if got := fmt.Sprint(sent[repeat]); got != want {
+				t.Errorf("%s: sent %s, want %s", repeat, got, want)
+			}
+		}
+		if got := sent["daily"]; len(got) != 16 || got[0] != "03-19T08" || got[15] != "04-03T07" {
+			t.Errorf("daily: sent %s", got)
+		}
+	})
+}
+
+func TestExampleOfNightlyWork(t *testing.T) {
+	t.Parallel()
+	perMinute := map[time.Time]int{}
+	for i := range 9_000 {
+		at, err := waybill.NextTime(nightlyCron(fmt.Sprint("customer-", i)), time.Date(2027, 1, 8, 0, 0, 0, 0, time.UTC))
+		noError(t, err)
+		if perMinute[at]++; at.Hour() < 3 || at.Hour() > 5 || perMinute[at] > 100 {
+			t.Fatalf("%d customers are due at %s", perMinute[at], at)
+		}
 	}
 }
 
