@@ -44,3 +44,23 @@ func TestFireBeforeSetDoesNotDeadlock(t *testing.T) {
 		b.after(0, "other 01T06:00", "acme 01T00:00", "acme 01T06:00")
 	}, testDatabase)
 }
+
+// The writers never stop, so the keys only fire if the relay joins the queue for their ordered keys.
+func TestKeysInConstantUse(t *testing.T) {
+	t.Parallel()
+	b := setup(t, stores.Postgres(t, stores.Options{Shared: true, Conns: 20}))
+	b.orderByCompany()
+	b.at("01-01 05:00:00")
+	keys := []string{"acme/ann", "acme/bob", "globex/cid"}
+	b.set(atSix, append(keys, "stuck/dan")...)
+	_, err := b.app.Fire(b.Context(), waybill.FromSQL(b.begin()), reportDue{Customer: "stuck/app"})
+	b.must(err)
+	b.keepInUse("acme/app")
+	b.keepInUse("globex/app")
+	poll.Until(t, "the writers", func() bool { return b.db.Count("event") > 1 })
+	b.at("01-01 06:00:00")
+	b.start()
+	for _, key := range keys {
+		poll.Until(t, key+" to fire", func() bool { return !b.get(key).Last.IsZero() })
+	}
+}

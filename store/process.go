@@ -74,6 +74,8 @@ type QueueState struct {
 	ScheduleErrors map[string]string `json:"schedule_errors,omitempty" dashboard:"hide"`
 	// KeyedSchedules are the names that the relay declares with EveryKey. ScheduleErrors covers them too.
 	KeyedSchedules []string `json:"keyed_schedules,omitempty" dashboard:"show"`
+	// SkippingSchedules are those of KeyedSchedules whose keys skip times, because the relay can't keep up with them.
+	SkippingSchedules []string `json:"skipping_schedules,omitempty" dashboard:"show"`
 	// ScheduleEvents has the name of the event that each of Schedules has fired last, and ScheduleTasks the type of
 	// its Asynq task.
 	ScheduleEvents map[string]string `json:"schedule_events,omitempty" dashboard:"show"`

@@ -5,25 +5,39 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/keyed"
 	"github.com/waybill-go/waybill/internal/base/panics"
 )
 
 // keyCalls calls the function of a schedule with keys. The function may take 10 seconds, but its page holds locks and the
-// other keys are waiting. So a page only waits briefly for each call before it starts the next one. A call that outlasts
-// its page continues on its own, and its row is put off so that other relays leave it alone. Once it has ended, the next
-// page locks that row by its key. A key gets no further call until the last one has returned.
+// other keys are waiting. So there are a few places for calls, and a call only keeps its place for a short head start. If
+// it outlasts its page, it continues on its own, and its row is put off so that other relays leave it alone. Once it has
+// ended, the next page locks that row by its key. A key gets no further call until the last one has returned.
 type keyCalls struct {
 	function func(key string, at time.Time) (any, error)
 	byKey    map[string]*keyCall
+	places   chan struct{} // has an element for each call that is within its head start
+	starting sync.WaitGroup
 }
 
 const (
-	headStart = 25 * time.Millisecond // of a call, before the next one starts
+	// Together with a page's own connection, the calls leave one free in pgx's smallest default pool, which has four.
+	callsInPage     = 2
+	callsBeforePage = 3
+	// slowCallGap is the average time between the starts of slow calls.
+	slowCallGap = 25 * time.Millisecond
 	// maxRunning keeps a function from swamping whatever has made it slow. Calls that have timed out don't count.
 	maxRunning = 100
 )
+
+func newKeyCalls(declared keyed.Schedule, places int) *keyCalls {
+	return &keyCalls{function: declared.Event, byKey: map[string]*keyCall{}, places: make(chan struct{}, places)}
+}
+
+func (c *keyCalls) headStart() time.Duration { return time.Duration(cap(c.places)) * slowCallGap }
 
 type keyCall struct {
 	at, began time.Time
@@ -58,13 +72,12 @@ func (c *keyCalls) open() (running int, ended []string) {
 	return running, ended
 }
 
-// start calls the function and waits for a while, unless the key already has a call.
-func (c *keyCalls) start(ctx context.Context, key string, at time.Time, wait time.Duration) {
-	if last := c.byKey[key]; last != nil {
-		if hasResult := !last.collected && last.at.Equal(at); hasResult || !last.isDone() {
-			return
-		}
+// start waits for a place and calls the function, unless the key already has a call.
+func (c *keyCalls) start(ctx context.Context, key string, at time.Time, headStart time.Duration) {
+	if c.hasCall(key, at) {
+		return
 	}
+	c.places <- struct{}{}
 	call := &keyCall{at: at, began: time.Now(), done: make(chan struct{}), err: errEndedGoroutine}
 	c.byKey[key] = call
 	go func() {
@@ -72,10 +85,34 @@ func (c *keyCalls) start(ctx context.Context, key string, at time.Time, wait tim
 		defer panics.Catch(&call.err)
 		call.event, call.err = c.function(key, at)
 	}()
-	select {
-	case <-call.done:
-	case <-time.After(wait):
-	case <-ctx.Done():
+	c.starting.Go(func() {
+		select {
+		case <-call.done:
+		case <-time.After(headStart):
+		case <-ctx.Done():
+		}
+		<-c.places
+	})
+}
+
+// hasCall reports whether a key's last call hasn't returned, or has a result for this time.
+func (c *keyCalls) hasCall(key string, at time.Time) bool {
+	last := c.byKey[key]
+	if last == nil {
+		return false
+	}
+	hasResult := !last.collected && last.at.Equal(at)
+	return hasResult || !last.isDone()
+}
+
+func (c *keyCalls) awaitHeadStarts() { c.starting.Wait() }
+
+// restore makes the event of an earlier page the result of a call that has just ended.
+func (c *keyCalls) restore(s *keyStep) {
+	if c.byKey[s.row.Key] == nil {
+		call := &keyCall{at: s.at, done: make(chan struct{}), event: s.event}
+		close(call.done)
+		c.byKey[s.row.Key] = call
 	}
 }
 
@@ -84,7 +121,8 @@ var errStillRuns = errors.New("its function is still running")
 
 // result follows start.
 func (c *keyCalls) result(key string, at time.Time) (any, error) {
-	switch call := c.byKey[key]; {
+	call := c.byKey[key]
+	switch {
 	case call.isDone() && call.at.Equal(at):
 		call.collected = true
 		return call.event, call.err
@@ -99,16 +137,18 @@ func (c *keyCalls) result(key string, at time.Time) (any, error) {
 // keepResults replaces endPage after a rollback.
 func (c *keyCalls) keepResults(steps []*keyStep) {
 	for _, s := range steps {
-		if call := c.byKey[s.row.Key]; call != nil {
+		call := c.byKey[s.row.Key]
+		if call != nil {
 			call.collected = false
 		}
 	}
 }
 
 // endPage also gives up the ended calls whose rows the page couldn't lock. Those keys get a new call if they are still due.
-func (c *keyCalls) endPage(ended []string) {
-	for _, key := range ended {
-		if call := c.byKey[key]; !call.isRunning() {
+func (c *keyCalls) endPage(named []string) {
+	for _, key := range named {
+		call := c.byKey[key]
+		if call != nil && !call.isRunning() {
 			call.collected = true
 		}
 	}

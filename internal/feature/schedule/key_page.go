@@ -6,12 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/cronspec"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -25,16 +22,16 @@ const (
 	stepTime = 250 * time.Millisecond
 	// fireTimeout limits the firing of a page, which calls the key and targets functions of receivers.
 	fireTimeout = 4 * time.Second
-
-	retryAfterError = time.Minute
-	retryAfterLock  = time.Second
-	retryAfterCall  = timeout + 5*time.Second // in case the process ends before it has collected the call
 )
 
 // keyPage is one transaction. It locks due rows, fires their events and advances the rows.
 type keyPage struct {
 	*keyFirer
-	now time.Time // by the store's clock
+	dueState
+	waitsFor *keyStep // a blocked key, or nil
+
+	named []string // keys to lock although their rows have been put off
+	limit int      // of the other rows
 
 	locked     int // rows
 	steps      []*keyStep
@@ -42,120 +39,110 @@ type keyPage struct {
 	broke      error    // why the firing has made the transaction unusable
 }
 
-// keyStep is what becomes of one row.
-type keyStep struct {
-	row      KeyRow
-	at, next time.Time // the time to fire, and the one after it
-	event    any
-	move     keyMove // zero leaves the row to the next page
-	err      error   // of the key, unless it has only met a lock
-}
-
-// keyMove has the new values of a row.
-type keyMove struct {
-	next, tryAt time.Time
-	firedFor    time.Time // zero keeps the old value
-	failure     string
-}
-
-func (s *keyStep) skip() { s.move = keyMove{next: s.next, tryAt: s.next} }
-
-func (s *keyStep) retry(at time.Time, failure string) {
-	s.move = keyMove{next: s.row.Next, tryAt: at, failure: failure}
-}
-
-func (s *keyStep) fail(now time.Time, err error) {
-	s.err = err
-	// Fire names the type of the event, but the program may never have used an Envelope.
-	text := strings.TrimPrefix(err.Error(), "fire waybill.Envelope: ")
-	s.retry(now.Add(retryAfterError), cmp.Or(store.CleanText(text), "its function returned an error without a text"))
-}
-
-func (p *keyPage) run(ctx context.Context, limit int) error {
-	running, ended := p.calls.open()
-	ended = ended[:min(len(ended), limit)]
-	if limit -= len(ended); running > 0 {
-		limit = max(0, min(limit, maxRunning-running))
+func (p *keyPage) run(ctx context.Context) error {
+	err := p.chooseRows(ctx)
+	if err == nil {
+		err = p.callAndFire(ctx)
 	}
-	defer func() {
-		if p.broke != nil { // smaller pages will try the same rows
-			p.calls.keepResults(p.steps)
-		} else {
-			p.calls.endPage(ended)
-		}
-	}()
+	if p.broke != nil { // smaller pages will try the same rows
+		p.calls.keepResults(p.steps)
+	} else {
+		p.calls.endPage(p.named)
+	}
+	return err
+}
+
+// chooseRows prefers the keys whose calls have ended, and keeps the page from starting too many further calls.
+func (p *keyPage) chooseRows(ctx context.Context) error {
+	running, ended := p.calls.open()
+	p.named = ended[:min(len(ended), p.size)]
+	p.limit = p.size - len(p.named)
+	if running > 0 {
+		p.limit = min(p.limit, max(0, maxRunning-running))
+	}
+	if !p.hasRefused {
+		return nil
+	}
+	refused, err := KeysOf(p.store).refusedKeys(ctx, p.name, p.limit)
+	p.named = append(p.named, refused...)
+	p.limit -= len(refused)
+	slices.Sort(p.named)
+	p.named = slices.Compact(p.named)
+	return err
+}
+
+func (p *keyPage) callAndFire(ctx context.Context) error {
 	if p.callFirst > 0 { // the transaction then finds the results waiting
-		rows, pause, err := KeysOf(p.store).lockDue(ctx, p.name, p.now, ended, limit)
+		rows, pause, err := KeysOf(p.store).lockDue(ctx, p.name, p.now, p.named, p.limit)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
-		limit = min(limit, len(p.plan(ctx, rows, pause, p.callFirst)))
+		called := p.plan(ctx, rows, pause, p.callFirst)
+		p.limit = min(p.limit, len(called))
 	}
 	return port.Of(p.store).RelayTransaction(ctx, func(ctx context.Context, _ any, in store.Store) error {
-		table := KeysOf(in)
-		rows, pause, err := table.lockDue(ctx, p.name, p.now, ended, limit)
-		if p.locked = len(rows); err != nil || p.locked == 0 {
-			return err
-		}
-		p.steps = p.plan(ctx, rows, pause, headStart)
-		p.addEvents()
-		// A program can hold an ordered key while it waits for one of these rows, so the relay must not wait for that key.
-		if err := table.db.LimitLockWaits(ctx, sqldb.NoWait); err != nil {
-			return err
-		}
-		if p.broke = p.fire(ctx, in); p.broke != nil {
-			return p.broke
-		}
-		return table.advance(ctx, p.name, p.steps)
+		return p.transact(ctx, in)
 	})
+}
+
+func (p *keyPage) transact(ctx context.Context, in store.Store) error {
+	if err := p.awaitBlocked(ctx, in); err != nil {
+		return err
+	}
+	table := KeysOf(in)
+	rows, pause, err := table.lockDue(ctx, p.name, p.now, p.named, p.limit)
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	p.locked = len(rows)
+	p.steps = p.plan(ctx, rows, pause, p.calls.headStart())
+	p.addEvents()
+	// A program can hold an ordered key while it waits for one of these rows, so the relay must not wait for that key.
+	if err := table.db.LimitLockWaits(ctx, sqldb.NoWait); err != nil {
+		return err
+	}
+	p.broke = p.fire(ctx, in)
+	if p.broke != nil {
+		return p.broke
+	}
+	return table.advance(ctx, p.name, p.steps)
 }
 
 // plan returns a step for the first row, and for as many more as it has time for. Each has either a move or a call.
 func (p *keyPage) plan(ctx context.Context, rows []KeyRow, pause Command, wait time.Duration) (steps []*keyStep) {
 	began := time.Now()
-	specs := map[string]*cronspec.Spec{} // Parse reads the file of a time zone
+	specs := parsedSpecs{}
+	paused := pausedUntil(pause, p.now)
 	for _, row := range rows {
 		s := &keyStep{row: row}
-		switch err := s.findTimes(specs, p.now); {
+		steps = append(steps, s)
+		err := s.findTimes(specs, p.now, paused)
+		switch {
 		case err != nil:
 			s.fail(p.now, err)
-		case !s.at.After(pausedUntil(pause, p.now)):
+		case !s.at.After(paused):
 			s.skip()
 		case row.Key == p.breaker.key:
 			s.fail(p.now, p.breaker.err)
 		default:
 			p.calls.start(ctx, row.Key, s.at, wait)
 		}
-		if steps = append(steps, s); time.Since(began) >= stepTime || ctx.Err() != nil {
+		if time.Since(began) >= stepTime || ctx.Err() != nil {
 			break
 		}
 	}
+	p.calls.awaitHeadStarts()
 	return steps
-}
-
-func (s *keyStep) findTimes(specs map[string]*cronspec.Spec, now time.Time) (err error) {
-	text := s.row.Spec
-	if specs[text] == nil {
-		if specs[text], err = cronspec.Parse(text); err != nil {
-			return fmt.Errorf("cron expression %.80q: %w", text, err)
-		}
-	}
-	s.at, s.next = s.row.dueTime(specs[text], now), specs[text].Next(clock.Latest(now, s.row.ChangedAt))
-	return nil
-}
-
-// dueTime returns the latest time of a row that is due.
-func (r KeyRow) dueTime(spec *cronspec.Spec, now time.Time) time.Time {
-	return cmp.Or(spec.Latest(clock.Latest(r.Next, r.ChangedAt), now), r.Next).UTC()
 }
 
 // addEvents gives each step that has a call either an event or a move.
 func (p *keyPage) addEvents() {
 	for _, s := range p.steps {
-		if s.move != (keyMove{}) {
+		if !s.isUndecided() {
 			continue
 		}
-		switch event, err := p.calls.result(s.row.Key, s.at); {
+		event, err := p.calls.result(s.row.Key, s.at)
+		switch {
 		case errors.Is(err, errStillRuns):
 			s.retry(p.now.Add(retryAfterCall), s.row.Error)
 		case err != nil:
@@ -188,10 +175,12 @@ func (p *keyPage) fire(ctx context.Context, in store.Store) error {
 // fireOrHalve halves the steps until each refused event is alone, because FireAll fires all or none, and doesn't say
 // which one it has refused.
 func (p *keyPage) fireOrHalve(ctx context.Context, in store.Store, steps []*keyStep, until time.Time) error {
-	switch err, first := fireAll(ctx, in, steps), steps[0]; {
+	err := fireAll(ctx, in, steps)
+	first := steps[0]
+	switch {
 	case err == nil:
 		for _, s := range steps {
-			s.move = keyMove{next: s.next, tryAt: s.next, firedFor: s.at}
+			s.markFired()
 		}
 	case ctx.Err() != nil || errors.Is(err, relayed.ErrSlow):
 		return fmt.Errorf("its event took too long to fire: check the key and targets functions of its receivers: %w", err)
@@ -208,7 +197,7 @@ func (p *keyPage) fireOrHalve(ctx context.Context, in store.Store, steps []*keyS
 		first.skip()
 		p.duplicates = append(p.duplicates, first.row.Key)
 	case sqldb.IsLocked(port.Of(in).Tables(), err):
-		first.retry(p.now.Add(retryAfterLock), "an open transaction holds an ordered key or the dedupe key of its event")
+		first.block(p.now)
 	default:
 		first.fail(p.now, err)
 	}

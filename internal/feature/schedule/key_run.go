@@ -4,59 +4,60 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/keyed"
-	"github.com/waybill-go/waybill/internal/base/relayed"
-	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
-const (
-	// lookEvery is how soon a relay notices a key that another process has set. The look isn't part of the relay's poll,
-	// because an error there, such as a missing grant, would stop all deliveries.
-	lookEvery = time.Second
-	// collectEvery is how soon it notices the end of a call that has outlasted its page.
-	collectEvery = 100 * time.Millisecond
-
-	// A page grows while it is quick, and shrinks when it is slow.
-	firstPage = 16
-	maxPage   = 500
-)
+// Relays fire keys a page at a time. A page is one transaction, which locks due rows that nobody else has locked, calls the
+// program's function for each, fires the events and advances the rows. So a time fires exactly once, and any number of
+// relays share the work. The difficulty is that a page holds locks for which edits wait, while the function and Fire can
+// be slow. A page therefore never waits for long: it leaves a slow call running (key_calls.go), and puts off a key whose
+// event meets a lock (key_blocked.go). A key that is late only fires for its latest time, and the relay reports the times
+// that this skips (key_skips.go). This file gives the schedules their turns, key_firer.go decides when a schedule needs a
+// page and of which size, key_page.go is the transaction, and key_step.go decides what becomes of each row.
 
 // keyRunner fires the schedules with keys of a store's registry.
 type keyRunner struct {
 	store  store.Store
 	log    *slog.Logger
 	errors sync.Map // the text for each schedule that fails as a whole
+	behind sync.Map // has the schedules that this process can't keep up with
 }
 
-// run gives the schedules one page each in turn, so that a large one doesn't hold up the others. It keeps looking for
+// run gives the schedules one page each in turn, so that a large one doesn't hold up the others. It keeps checking for
 // new schedules, as Runner.Run does.
 func (r *keyRunner) run(ctx context.Context) {
 	defer r.errors.Clear()
+	defer r.behind.Clear()
 	var firers []*keyFirer
 	for ctx.Err() == nil {
 		for _, declared := range keyed.Schedules(r.store.Info().Registry)[len(firers):] {
 			firers = append(firers, newKeyFirer(r.store, r.log, declared))
 		}
-		wake := time.Now().Add(lookEvery)
+		wake := time.Now().Add(pollEvery)
 		for _, f := range firers {
-			if !time.Now().Before(f.lookAt) {
-				wait, err := f.look(ctx)
-				if ctx.Err() != nil {
-					return
-				}
-				r.report(f, err)
-				f.lookAt = time.Now().Add(wait)
-			}
-			wake = clock.EarliestSet(wake, f.lookAt)
+			r.pollIfDue(ctx, f)
+			wake = clock.EarliestSet(wake, f.pollAt)
 		}
 		clock.Sleep(ctx, time.Until(wake))
+	}
+	for _, f := range firers {
+		f.skips.logNow()
+	}
+}
+
+func (r *keyRunner) pollIfDue(ctx context.Context, f *keyFirer) {
+	if ctx.Err() != nil || time.Now().Before(f.pollAt) {
+		return
+	}
+	wait, err := f.poll(ctx)
+	f.pollAt = time.Now().Add(wait)
+	if ctx.Err() == nil {
+		r.report(f, err)
 	}
 }
 
@@ -76,6 +77,13 @@ func (r *keyRunner) report(f *keyFirer, err error) {
 		f.log.Info("schedule works again")
 	}
 	f.failing = err != nil
+
+	f.skips.logOnceAMinute()
+	if f.skips.isBehind() {
+		r.behind.Store(f.name, true)
+	} else {
+		r.behind.Delete(f.name)
+	}
 }
 
 func (r *keyRunner) describe(state *store.QueueState) {
@@ -86,16 +94,23 @@ func (r *keyRunner) describe(state *store.QueueState) {
 		}
 		state.ScheduleErrors[name.(string)] = text.(string)
 	}
+	for _, name := range state.KeyedSchedules {
+		_, isBehind := r.behind.Load(name)
+		if isBehind {
+			state.SkippingSchedules = append(state.SkippingSchedules, name)
+		}
+	}
 }
 
 // once fires what is due now. It only logs failures, because deliveries must continue.
 func (r *keyRunner) once(ctx context.Context) {
 	for _, declared := range keyed.Schedules(r.store.Info().Registry) {
 		f := newKeyFirer(r.store, r.log, declared)
-		now, _, err := KeysOf(r.store).earliest(ctx, f.name)
+		state, err := KeysOf(r.store).dueState(ctx, f.name)
 		if err == nil {
-			err = f.fireUntil(ctx, now)
+			err = f.fireUntil(ctx, state)
 		}
+		f.skips.logNow()
 		if err != nil && ctx.Err() == nil {
 			f.log.Error("schedule failed", "error", err)
 		}
@@ -107,9 +122,10 @@ func FireKeysAt(ctx context.Context, st store.Store, log *slog.Logger, now time.
 	for _, declared := range keyed.Schedules(st.Info().Registry) {
 		f := newKeyFirer(st, log, declared)
 		f.inTest = true
+		f.calls = newKeyCalls(declared, 1) // so that a test's function needs no locks
 		err := KeysOf(st).check(ctx)
 		if err == nil {
-			err = f.fireUntil(ctx, now)
+			err = f.fireUntil(ctx, dueState{now: now})
 		}
 		if err == nil && f.lastFailure.err != nil {
 			err = fmt.Errorf("key %q: %w", f.lastFailure.key, f.lastFailure.err)
@@ -119,139 +135,4 @@ func FireKeysAt(ctx context.Context, st store.Store, log *slog.Logger, now time.
 		}
 	}
 	return nil
-}
-
-// keyFirer fires one schedule in one process.
-type keyFirer struct {
-	name  string
-	store store.Store
-	log   *slog.Logger
-	calls keyCalls
-	// callFirst makes a page call the function before its transaction, and is how long it then waits for a call.
-	// Otherwise the calls follow the locks, so that the relays of a fleet don't all build the same events.
-	callFirst time.Duration
-	inTest    bool
-	receivers *entry // only checks that the events have some
-
-	lookAt      time.Time
-	failing     bool       // as a whole
-	size        int        // of the next page
-	breaker     keyFailure // has broken its own transaction, so the next one has to record that
-	lastFailure keyFailure
-}
-
-type keyFailure struct {
-	key string
-	err error
-}
-
-func newKeyFirer(st store.Store, log *slog.Logger, declared keyed.Schedule) *keyFirer {
-	f := &keyFirer{
-		name: declared.Name, store: st, log: log.With("schedule", declared.Name), size: firstPage,
-		calls:     keyCalls{function: declared.Event, byKey: map[string]*keyCall{}},
-		receivers: newEntry(st, log, waybill.Schedule{Name: declared.Name}),
-	}
-	if port.Of(st).HasOneWriter() { // the function may need the connection, and must not block all writers
-		f.callFirst = headStart
-	}
-	return f
-}
-
-// look fires a page if there is work for one, and returns how long to wait for the next look.
-func (f *keyFirer) look(ctx context.Context) (wait time.Duration, err error) {
-	running, ended := f.calls.open()
-	if running >= maxRunning {
-		return collectEvery, nil
-	}
-	now, first, err := KeysOf(f.store).earliest(ctx, f.name)
-	if err != nil {
-		return lookEvery, err
-	}
-	if isDue := !first.IsZero() && !first.After(now); isDue || len(ended) > 0 {
-		if found, err := f.firePage(ctx, now); err != nil {
-			return lookEvery, err
-		} else if found {
-			return 0, nil
-		}
-	}
-	if wait = lookEvery; running > 0 {
-		wait = collectEvery
-	}
-	if first.After(now) {
-		wait = min(wait, first.Sub(now))
-	}
-	return wait, nil
-}
-
-// fireUntil tries each key that is due at a time. It waits for slow calls, because nobody would collect them later.
-func (f *keyFirer) fireUntil(ctx context.Context, now time.Time) error {
-	f.callFirst = timeout
-	for {
-		found, err := f.firePage(ctx, now)
-		running, ended := f.calls.open()
-		switch {
-		case err != nil || (!found && running+len(ended) == 0):
-			return err
-		case !found:
-			clock.Sleep(ctx, collectEvery)
-		}
-	}
-}
-
-// firePage reports whether it has found any rows that it could lock.
-func (f *keyFirer) firePage(ctx context.Context, now time.Time) (found bool, err error) {
-	if !f.inTest {
-		leaveGap(ctx, f.store)
-	}
-	p, began := &keyPage{keyFirer: f, now: now}, time.Now()
-	err = p.run(ctx, f.size)
-	f.breaker = keyFailure{}
-	switch took := time.Since(began); {
-	case p.broke != nil && ctx.Err() == nil:
-		if f.size = 1; len(p.steps) == 1 {
-			f.breaker = keyFailure{p.steps[0].row.Key, p.broke}
-		}
-		clock.Sleep(ctx, relayed.WritersPause)
-		return true, nil
-	case err != nil:
-		f.size = max(1, f.size/2)
-		return false, err
-	case took > 2*stepTime || slices.ContainsFunc(p.steps, func(s *keyStep) bool { return s.move == keyMove{} }):
-		f.size = max(1, p.locked/2)
-	case took < stepTime:
-		f.size = min(max(f.size, 2*p.locked), maxPage)
-	}
-	f.logFailures(p.steps)
-	if len(p.duplicates) > 0 {
-		f.log.Warn("keys of a schedule fired nothing, because a key of their event is in use: a dedupe key should include the time",
-			"keys", len(p.duplicates), "key", p.duplicates[0])
-	}
-	if i := slices.IndexFunc(p.steps, func(s *keyStep) bool { return !s.move.firedFor.IsZero() }); i >= 0 {
-		f.receivers.checkReceivers(ctx, p.steps[i].event)
-	}
-	return p.locked > 0, nil
-}
-
-// leaveGap lets the application write to a SQLite file while a relay is busy with it.
-func leaveGap(ctx context.Context, st store.Store) {
-	if port.Of(st).HasOneWriter() {
-		clock.Sleep(ctx, relayed.PauseForWriters(time.Now()))
-	}
-}
-
-// logFailures logs one line for a page, and none for keys that fail again in the same way.
-func (f *keyFirer) logFailures(steps []*keyStep) {
-	var fresh []*keyStep
-	for _, s := range steps {
-		if s.err != nil {
-			f.lastFailure = keyFailure{s.row.Key, s.err}
-		}
-		if s.err != nil && s.move.failure != s.row.Error {
-			fresh = append(fresh, s)
-		}
-	}
-	if len(fresh) > 0 {
-		f.log.Error("keys of a schedule failed, and are tried again every minute",
-			append([]any{"keys", len(fresh), "key", fresh[0].row.Key}, errorAttributes(fresh[0].err)...)...)
-	}
 }

@@ -7,6 +7,10 @@ func init() { keysFeature.Add(sqldb.Postgres, &keysPostgres) }
 const (
 	postgresKeys = ` FROM waybill.schedule_key WHERE schedule = @schedule::text`
 
+	postgresRefused = postgresKeys + `
+   AND error IS NOT NULL AND next_at > now() - interval '2 minutes' AND starts_with(error, '` + oldRefusal + `')
+ ORDER BY next_at`
+
 	// With key = ANY(…), a plan from the time when the table was small would read all keys of the schedule.
 	postgresByKeys = `
  WHERE ctid = ANY(ARRAY(SELECT (SELECT ctid` + postgresKeys + ` AND key = wanted) FROM unnest(@keys::text[]) AS wanted))`
@@ -26,7 +30,10 @@ INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, 
        try_at = @next_at::timestamptz, error = NULL`,
 	delete: `DELETE` + postgresKeys + ` AND key = @key::text`,
 
-	earliest: `SELECT now(), (SELECT try_at` + postgresKeys + ` AND try_at IS NOT NULL ORDER BY try_at LIMIT 1)`,
+	dueState: `
+SELECT now(), (SELECT try_at` + postgresKeys + ` AND try_at IS NOT NULL ORDER BY try_at LIMIT 1),
+       (SELECT next_at` + postgresRefused + ` LIMIT 1) IS NOT NULL`,
+	refused: `SELECT key` + postgresRefused + ` LIMIT @limit::integer`,
 	lockDue: `
 SELECT key` + keyColumns + postgresKeys + ` AND try_at <= @until::timestamptz
  ORDER BY try_at LIMIT @limit::integer FOR UPDATE SKIP LOCKED`,
@@ -48,6 +55,10 @@ SELECT (SELECT count(*) FROM (SELECT` + postgresKeys + ` LIMIT @limit::integer) 
 	one:          `SELECT key` + keyColumns + postgresKeys + ` AND key = @key::text`,
 	first:        `SELECT key` + keyColumns + postgresKeys + ` AND try_at IS NOT NULL ORDER BY try_at LIMIT 1`,
 	firstFailing: `SELECT key` + keyColumns + postgresKeys + ` AND error IS NOT NULL ORDER BY next_at LIMIT 1`,
+	firstAhead: `
+SELECT key` + keyColumns + `
+  FROM (SELECT *` + postgresKeys + ` AND try_at IS NOT NULL ORDER BY try_at LIMIT @limit::integer) AS first_keys
+ WHERE GREATEST(fired_for, changed_at) > @ahead::timestamptz ORDER BY try_at LIMIT 1`,
 
 	someKeys:   `SELECT key` + postgresKeys + ` LIMIT @limit::integer`,
 	deleteKeys: `DELETE FROM waybill.schedule_key` + postgresByKeys,

@@ -8,6 +8,7 @@ const (
 	sqliteKeys    = ` FROM waybill_schedule_key WHERE schedule = @schedule`
 	sqliteByTry   = ` FROM waybill_schedule_key INDEXED BY waybill_schedule_key_due WHERE schedule = @schedule`
 	sqliteFailing = ` FROM waybill_schedule_key INDEXED BY waybill_schedule_key_failing WHERE schedule = @schedule AND error IS NOT NULL`
+	sqliteRefused = sqliteFailing + ` AND next_at > @now - 120000000 AND error GLOB '` + oldRefusal + `*'`
 	sqliteByKeys  = ` WHERE schedule = @schedule AND key IN (SELECT value FROM json_each(@keys))`
 )
 
@@ -21,7 +22,8 @@ UPDATE waybill_schedule_key SET spec = @spec, changed_at = @changed_at, next_at 
  WHERE schedule = @schedule AND key = @key`,
 	delete: `DELETE` + sqliteKeys + ` AND key = @key`,
 
-	earliest: `SELECT @now, (SELECT try_at` + sqliteByTry + ` ORDER BY try_at LIMIT 1)`,
+	dueState: `SELECT @now, (SELECT try_at` + sqliteByTry + ` ORDER BY try_at LIMIT 1), EXISTS (SELECT 1` + sqliteRefused + `)`,
+	refused:  `SELECT key` + sqliteRefused + ` LIMIT @limit`,
 	lockDue:  `SELECT key` + keyColumns + sqliteByTry + ` AND try_at <= @until ORDER BY try_at LIMIT @limit`,
 	lockKeys: `SELECT key` + keyColumns + ` FROM waybill_schedule_key` + sqliteByKeys + ` AND next_at <= @until`,
 	advance: `
@@ -36,6 +38,9 @@ SELECT (SELECT count(*) FROM (SELECT 1` + sqliteKeys + ` LIMIT @limit)),
 	one:          `SELECT key` + keyColumns + sqliteKeys + ` AND key = @key`,
 	first:        `SELECT key` + keyColumns + sqliteByTry + ` ORDER BY try_at LIMIT 1`,
 	firstFailing: `SELECT key` + keyColumns + sqliteFailing + ` ORDER BY next_at LIMIT 1`,
+	firstAhead: `
+SELECT key` + keyColumns + ` FROM (SELECT *` + sqliteByTry + ` ORDER BY try_at LIMIT @limit)
+ WHERE fired_for > @ahead OR changed_at > @ahead ORDER BY try_at LIMIT 1`,
 
 	someKeys:   `SELECT key` + sqliteKeys + ` LIMIT @limit`,
 	deleteKeys: `DELETE FROM waybill_schedule_key` + sqliteByKeys,

@@ -51,13 +51,16 @@ type keyStatements struct {
 	lockChanged    string
 	change, delete string
 
-	earliest          string // returns the store's clock and the first try_at
+	dueState string
+	// refused only reads keys that became due in the last two minutes, so that a poll doesn't grow with the failing keys.
+	refused           string
 	lockDue, lockKeys string
 	advance           string
 
 	nameAfter                string
 	counts                   string // of all keys, the overdue ones and the failing ones
 	one, first, firstFailing string
+	firstAhead               string
 	someKeys, deleteKeys     string
 }
 
@@ -98,14 +101,36 @@ func (t KeyTable) Row(ctx context.Context, name, key string) (row KeyRow, err er
 	return found[0], port.Of(t.store).Conceal(ctx, found)
 }
 
-// earliest returns the store's clock, and when the first key of a schedule is due. That is zero without keys.
-func (t KeyTable) earliest(ctx context.Context, name string) (now, first time.Time, err error) {
+// oldRefusal begins the error with which a relay of 0.13.0 puts off a key whose expression or zone it doesn't know. A newer
+// relay takes such a key over right away. If it waited for the retry, the old relay could get the row again and again,
+// until the time is skipped.
+const oldRefusal = "cron expression "
+
+// dueState says whether a schedule needs a page.
+type dueState struct {
+	now        time.Time // by the store's clock
+	first      time.Time // when the first key is due; zero without keys
+	hasRefused bool      // see oldRefusal
+}
+
+func (d dueState) hasWork() bool {
+	isDue := !d.first.IsZero() && !d.first.After(d.now)
+	return isDue || d.hasRefused
+}
+
+func (t KeyTable) dueState(ctx context.Context, name string) (dueState, error) {
 	if err := t.check(ctx); err != nil {
-		return now, first, err
+		return dueState{}, err
 	}
-	read := func(r scan.Row, _ *struct{}) error { return r.Scan(scan.Time(&now), scan.Time(&first)) }
-	_, err = sqldb.Find(ctx, t.db, "look for due keys", read, t.sql().earliest, named.Args{"schedule": name})
-	return now, first, err
+	read := func(r scan.Row, d *dueState) error {
+		return r.Scan(scan.Time(&d.now), scan.Time(&d.first), &d.hasRefused)
+	}
+	return sqldb.FindOne(ctx, t.db, "look for due keys", read, t.sql().dueState, named.Args{"schedule": name})
+}
+
+func (t KeyTable) refusedKeys(ctx context.Context, name string, limit int) ([]string, error) {
+	args := named.Args{"schedule": name, "limit": limit}
+	return sqldb.Find(ctx, t.db, "look for keys that an older relay has refused", scan.One[string], t.sql().refused, args)
 }
 
 // lockDue returns the last pause of a schedule, and due rows that nobody else has locked: those of some keys, even if
@@ -140,7 +165,7 @@ func (t KeyTable) lockDue(
 func (t KeyTable) advance(ctx context.Context, name string, steps []*keyStep) error {
 	keys := map[keyMove][]string{}
 	for _, s := range steps {
-		if s.move != (keyMove{}) {
+		if !s.isUndecided() {
 			keys[s.move] = append(keys[s.move], s.row.Key)
 		}
 	}
@@ -179,19 +204,24 @@ type KeySummary struct {
 	Keys, Overdue, Failing int
 	First                  KeyRow // that relays will try next
 	FirstFailing           KeyRow // that has been due for longest, among those with an error
+	// FirstAhead has fired or changed in the future, so the clock was set back. All keys that were due until then have moved
+	// past that time together, so it is enough to check those that are due first.
+	FirstAhead KeyRow
 }
 
 // Summary is for a schedule from Names. A key is overdue if it has no error, and should have been tried by that time.
-func (t KeyTable) Summary(ctx context.Context, name string, overdue time.Time) (KeySummary, error) {
+// Times after ahead are in the future.
+func (t KeyTable) Summary(ctx context.Context, name string, overdue, ahead time.Time) (KeySummary, error) {
 	var (
-		counts         []KeySummary
-		first, failing []KeyRow
+		counts                     []KeySummary
+		first, failing, firstAhead []KeyRow
 	)
 	args := named.Args{"schedule": name}
 	scanCounts := func(r scan.Row, s *KeySummary) error { return r.Scan(&s.Keys, &s.Overdue, &s.Failing) }
 	err := t.db.Read(ctx,
 		sqldb.Query(&counts, scanCounts, t.sql().counts, args, named.Args{"until": overdue, "limit": MaxCounted}),
 		sqldb.Query(&first, scanKeyRow, t.sql().first, args),
+		sqldb.Query(&firstAhead, scanKeyRow, t.sql().firstAhead, args, named.Args{"ahead": ahead, "limit": maxPage}),
 		sqldb.Query(&failing, scanKeyRow, t.sql().firstFailing, args))
 	if err != nil {
 		return KeySummary{}, fmt.Errorf("count the keys of schedule %q: %w", name, err)
@@ -202,6 +232,9 @@ func (t KeyTable) Summary(ctx context.Context, name string, overdue time.Time) (
 	}
 	if len(failing) > 0 {
 		summary.FirstFailing = failing[0]
+	}
+	if len(firstAhead) > 0 {
+		summary.FirstAhead = firstAhead[0]
 	}
 	err = port.Of(t.store).Conceal(ctx, &summary)
 	return summary, err

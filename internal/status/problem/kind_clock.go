@@ -20,7 +20,7 @@ var clockKind = definition{
 	Kind:      Clock,
 	Meaning:   "Deliveries or schedules are waiting because the database's clock was set back.",
 	Reads:     futureRows,
-	Reporters: []reporter{schedulesAhead, firedAhead},
+	Reporters: []reporter{schedulesAhead, keysAhead, firedAhead},
 }
 
 // rowsAhead has the deliveries that were due at once, at a time that is now in the future.
@@ -125,6 +125,27 @@ func schedulesAhead(s *read.State) (found []Finding) {
 			Remedy: Remedy{
 				Advice:  "If the clock is correct now, delete the schedule's row to make it start over:",
 				Command: deleteSchedule(s.ScheduleTable, one.Name),
+			},
+		})
+	}
+	return found
+}
+
+// keysAhead is schedulesAhead for the schedules with keys.
+func keysAhead(s *read.State) (found []Finding) {
+	for _, one := range s.Schedules {
+		if one.Paused || one.Keys == nil || one.Keys.FirstAhead.Key == "" {
+			continue
+		}
+		first := one.Keys.FirstAhead
+		found = append(found, Finding{
+			Kind:    Clock,
+			What:    fmt.Sprintf("some keys of the schedule %s won't fire until %s", one.Name, s.Clock(first.Next)),
+			Details: []string{"The database's clock was set back, and a key never fires twice for the same time."},
+			Remedy: Remedy{
+				Advice: "If the clock is correct now, and the keys can't wait, have your program call schedule.Delete and " +
+					"schedule.Set for each of them. To see one of these keys:",
+				Command: command.ScheduleKey(first.Key),
 			},
 		})
 	}

@@ -15,7 +15,8 @@ var scheduleFailingKind = definition{
 	Kind: ScheduleFailing,
 	Meaning: "A schedule isn't working. Relays can't start it, they have been failing to fire it for 30 seconds, or it" +
 		" is 2 minutes overdue and you haven't removed it. In a schedule with keys, one such key is enough. This is also" +
-		" reported if its event has no receiver, or if a schedule without keys always uses the same dedupe key.",
+		" reported if keys skip times because the relays can't keep up, if its event has no receiver, or if a schedule" +
+		" without keys always uses the same dedupe key.",
 	Reporters: []reporter{stoppedSchedules},
 	Unless:    allWritesRefused,
 	Remedy: always("Once you fix the cause, the schedule will fire for its latest missed time within about a minute. "+
@@ -27,7 +28,11 @@ var scheduleFailingKind = definition{
 func stoppedSchedules(s *read.State) (found []Finding) {
 	var failing []read.Schedule
 	for _, one := range s.Schedules {
+		if one.IsBehind {
+			found = append(found, scheduleBehind(one))
+		}
 		switch {
+		case one.Failure == read.CannotKeepUp:
 		case one.Paused && len(one.OldRelays) > 0: // this is reported as OldRelay
 		case one.FailingKey != "":
 			found = append(found, failingKeys(s, one))
@@ -77,6 +82,18 @@ func failingKeys(s *read.State, one read.Schedule) Finding {
 		Remedy: Remedy{
 			Advice:  "Once you fix the cause, each key will fire for its latest missed time within about a minute. To see this key:",
 			Command: command.ScheduleKey(one.FailingKey),
+		},
+	}
+}
+
+func scheduleBehind(one read.Schedule) Finding {
+	return Finding{
+		Kind: ScheduleFailing,
+		What: fmt.Sprintf("the relays can't keep up with the schedule %s, so its keys are skipping times", one.Name),
+		Remedy: Remedy{
+			Advice: "Make its function faster, for example by moving its queries to the receiver. Unless you use SQLite, " +
+				"you can also run more processes that declare it. To see how many keys are overdue:",
+			Command: command.Schedules,
 		},
 	}
 }

@@ -35,6 +35,7 @@ type Schedule struct {
 	OneKey    bool         // it fires nothing, because all its events have the same dedupe key
 
 	Keys       *schedule.KeySummary // nil unless it is from EveryKey
+	IsBehind   bool                 // its keys skip times, because the relays are too slow
 	FailingKey string               // that Failure is about
 }
 

@@ -15,8 +15,11 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// NoRelayDeclares is a Schedule.Failure.
-const NoRelayDeclares = "no running relay declares it"
+// These are values of Schedule.Failure.
+const (
+	NoRelayDeclares = "no running relay declares it"
+	CannotKeepUp    = "its keys are skipping times, because the relays can't keep up"
+)
 
 // scheduleKeys returns the keys of each schedule that has some, or that a program declares with EveryKey. If the role
 // can't read them, it still returns the declared ones.
@@ -37,7 +40,7 @@ func (o *Overview) scheduleKeys(ctx context.Context, st store.Store) (map[string
 		return nil, nil
 	}
 	for _, name := range names {
-		if byName[name], err = table.Summary(ctx, name, o.At.Add(-RestartTime)); err != nil {
+		if byName[name], err = table.Summary(ctx, name, o.At.Add(-RestartTime), o.At.Add(GraceTime)); err != nil {
 			break
 		}
 	}
@@ -57,11 +60,13 @@ func (o *Overview) keyedSchedule(row schedule.Row, keys schedule.KeySummary) Sch
 		if process.Queue != nil && slices.Contains(process.Queue.KeyedSchedules, s.Name) {
 			relays = append(relays, phrase.ProcessName(process.ID))
 			s.Error = cmp.Or(s.Error, process.Queue.ScheduleErrors[s.Name])
+			s.IsBehind = s.IsBehind || slices.Contains(process.Queue.SkippingSchedules, s.Name)
 		}
 	}
 	s.Relays = len(SortedSet(relays))
 	s.Declared = s.Relays > 0 || keyed.Has(o.Registry, s.Name)
 	if s.Paused {
+		s.IsBehind = false
 		return s
 	}
 	s.Next = clock.EarliestSet(keys.First.Next, keys.FirstFailing.Next)
@@ -78,6 +83,9 @@ func (o *Overview) keyedSchedule(row schedule.Row, keys schedule.KeySummary) Sch
 		s.Failure = phrase.Key(s.FailingKey) + ": " + phrase.Brief(keys.FirstFailing.Error)
 	case overdue && s.Relays == 0:
 		s.Failure = NoRelayDeclares
+	case s.IsBehind:
+		s.Failure = CannotKeepUp
+		s.Error = cmp.Or(s.Error, CannotKeepUp)
 	case overdue:
 		s.FailingKey = keys.First.Key
 		s.Failure = phrase.Key(s.FailingKey) + " is still waiting, either behind other keys or for a transaction that has changed it"
