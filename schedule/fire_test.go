@@ -110,6 +110,26 @@ func TestAZoneThatTheRelayLacks(t *testing.T) {
 	})
 }
 
+// For this relay, 06:00 in Berlin is 05:00 UTC. The process that has set the keys was an hour off.
+func TestATimeFiresOnceAlthoughZoneFilesDiffer(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.at("01-01 01:00:00")
+		b.set("CRON_TZ=Europe/Berlin 0 6 * * *", "early", "late")
+		for key, hour := range map[string]int{"early": 4, "late": 6} {
+			at := b.db.Time(time.Date(2060, 1, 1, hour, 0, 0, 0, time.UTC))
+			b.db.Exec(`UPDATE #schedule_key AS s SET next_at = `+at+`, try_at = `+at+` WHERE s.key = $1`, key)
+		}
+		b.start()
+		for _, step := range [][]string{
+			{"01-01 04:00:00", "early 01T04:00"}, {"01-01 05:00:00"}, {"01-01 06:00:00", "late 01T06:00"},
+			{"01-02 05:00:00", "early 02T05:00", "late 02T05:00"},
+		} {
+			b.at(step[0])
+			b.after(3*time.Second, step[1:]...)
+		}
+	})
+}
+
 func TestASlowFunctionIsCalledOnceAndDelaysNobody(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		var calls atomic.Int64

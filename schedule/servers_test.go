@@ -120,3 +120,22 @@ func TestAMissingGrantOnlyStopsTheSchedule(t *testing.T) {
 		b.contains(status.Problems, "schedule_failing", "permission denied")
 	})
 }
+
+// PostgreSQL refuses such a delete, and MySQL deletes the current row.
+func TestADeleteWithAnOldSnapshotDoesNotLeaveTheKey(t *testing.T) {
+	onEachServer(t, func(b *testBundle) {
+		tx, err := b.db.SQL().BeginTx(b.Context(), &sql.TxOptions{Isolation: sql.LevelRepeatableRead})
+		b.must(err)
+		defer tx.Rollback()
+		b.must(tx.QueryRow("SELECT count(*) FROM " + b.db.Prefix + "schedule_key").Scan(new(int)))
+		b.set(atSix, "acme")
+		if err := b.deleteIn(tx, "acme"); err != nil {
+			b.contains(err, stores.Pick(b.db, map[string]string{"postgres": "40001", "mysql": "1020"}))
+			return
+		}
+		b.must(tx.Commit())
+		if left := b.db.Count("schedule_key"); left != 0 {
+			b.Errorf("%d keys are left", left)
+		}
+	})
+}

@@ -112,7 +112,7 @@ func DeleteKey(ctx context.Context, st store.Store, tx waybill.Tx, name, key str
 	if err != nil {
 		return err
 	}
-	return t.db.Write(ctx, sqldb.Exec(t.sql().delete, named.Args{"schedule": name, "key": key}))
+	return t.delete(ctx, name, key)
 }
 
 // GetKey is schedule.Get.

@@ -28,7 +28,12 @@ INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, 
     ON CONFLICT (schedule, key) DO UPDATE
    SET spec = excluded.spec, changed_at = @changed_at::timestamptz, next_at = @next_at::timestamptz,
        try_at = @next_at::timestamptz, error = NULL`,
-	delete: `DELETE` + postgresKeys + ` AND key = @key::text`,
+	// A DELETE overlooks a row that its snapshot doesn't have. The INSERT waits for a Set that is creating the key, and gets
+	// a serialization failure if one has done so since the snapshot.
+	delete: []string{`
+INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, @key::text, '')
+    ON CONFLICT (schedule, key) DO NOTHING`, `
+DELETE` + postgresKeys + ` AND key = @key::text`},
 
 	dueState: `
 SELECT now(), (SELECT try_at` + postgresKeys + ` AND try_at IS NOT NULL ORDER BY try_at LIMIT 1),

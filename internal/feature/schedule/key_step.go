@@ -81,7 +81,7 @@ func (s *keyStep) findTimes(specs parsedSpecs, now, pausedUntil time.Time) error
 		return fmt.Errorf("this relay can't use the expression %.80q: %w", s.row.Spec, err)
 	}
 	s.at = s.row.dueTime(spec, now)
-	s.next = spec.Next(clock.Latest(now, s.row.ChangedAt))
+	s.next = spec.Next(clock.Latest(now, s.row.coveredUntil(spec)))
 
 	first := s.row.Next
 	if !first.After(pausedUntil) {
@@ -95,5 +95,15 @@ func (s *keyStep) findTimes(specs parsedSpecs, now, pausedUntil time.Time) error
 
 // dueTime returns the latest time of a row that is due.
 func (r KeyRow) dueTime(spec *cronspec.Spec, now time.Time) time.Time {
-	return cmp.Or(spec.Latest(clock.Latest(r.Next, r.ChangedAt), now), r.Next).UTC()
+	return cmp.Or(spec.Latest(r.coveredUntil(spec), now), r.Next).UTC()
+}
+
+// coveredUntil returns the time up to which the spec has nothing to fire besides Next. That can be after Next, if the
+// process that has stored Next has other zone files, and so has another instant for the same local time.
+func (r KeyRow) coveredUntil(spec *cronspec.Spec) time.Time {
+	isOfPreviousSpec := !r.Next.After(r.ChangedAt)
+	if isOfPreviousSpec {
+		return r.ChangedAt
+	}
+	return clock.Latest(r.Next, spec.OwnTime(r.Next))
 }

@@ -48,8 +48,9 @@ func scanTimedRow(r scan.Row, row *timedRow) error {
 type keyStatements struct {
 	// lockChanged locks a row, and inserts an empty one if there is none. It returns the row and the store's clock,
 	// unless the row already has the spec.
-	lockChanged    string
-	change, delete string
+	lockChanged string
+	change      string
+	delete      []string // in this order
 
 	dueState string
 	// refused only reads keys that became due in the last two minutes, so that a poll doesn't grow with the failing keys.
@@ -99,6 +100,14 @@ func (t KeyTable) Row(ctx context.Context, name, key string) (row KeyRow, err er
 		return row, err
 	}
 	return found[0], port.Of(t.store).Conceal(ctx, found)
+}
+
+func (t KeyTable) delete(ctx context.Context, name, key string) error {
+	var statements []sqldb.Statement
+	for _, text := range t.sql().delete {
+		statements = append(statements, sqldb.Exec(text, named.Args{"schedule": name, "key": key}))
+	}
+	return t.db.Write(ctx, statements...)
 }
 
 // oldRefusal begins the error with which a relay of 0.13.0 puts off a key whose expression or zone it doesn't know. A newer

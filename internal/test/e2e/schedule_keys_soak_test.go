@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -22,6 +24,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/internal/test/release"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/schedule"
@@ -33,7 +36,11 @@ func init() {
 }
 
 // everyMinute has different specs with the same times, so an edit must neither lose nor repeat one.
-var everyMinute = []string{"* * * * *", "@every 1m", "0-59 * * * *", "CRON_TZ=Asia/Kolkata * * * * *"}
+// Release 0.13.0 doesn't know the last two.
+var everyMinute = []string{
+	"* * * * *", "@every 1m", "0-59 * * * *", "CRON_TZ=Asia/Kolkata * * * * *",
+	"CRON_TZ=Asia/Calcutta @every 1m from 2020-01-08 09:00", "* * 1-30,L * *",
+}
 
 func minuteOf(at time.Time) int { return int(at.Unix() / 60) }
 
@@ -92,10 +99,12 @@ func (e *keyEditor) edit(ctx context.Context, random *rand.Rand) error {
 	return err
 }
 
-// Three processes fire the keys while they are killed, and while edits race with each due time. The receiver must get
-// each minute of each key in exactly one event.
+// Three processes fire the keys beside a relay of 0.13.0, while they are killed, and while edits race with each due time.
+// The receiver must get each minute of each key in exactly one event.
 func TestKeysFireOnceThroughKillsAndEdits(t *testing.T) {
 	t.Parallel()
+	const oldMain = "internal/test/e2e/oldrelay"
+	oldRelay := release.Build(t, "e5e51f8f", oldMain, oldMain)
 	for _, kind := range append(stores.Kinds(), stores.Kind{Name: "pgbouncer"}) {
 		t.Run(kind.Name, func(t *testing.T) {
 			parallelButBusy(t)
@@ -108,12 +117,13 @@ func TestKeysFireOnceThroughKillsAndEdits(t *testing.T) {
 			b.must(editor.in(ctx, func(tx waybill.Tx) (err error) {
 				for prefix, n := range map[string]int{"kept-": keptKeys, "deleted-": deletedKeys} {
 					for i := 0; i < n && err == nil; i++ {
-						err = schedule.Set(ctx, st, tx, "report", fmt.Sprint(prefix, i), everyMinute[0])
+						err = schedule.Set(ctx, st, tx, "report", fmt.Sprint(prefix, i), everyMinute[i%len(everyMinute)])
 					}
 				}
 				return err
 			}))
 
+			old := b.startCommand(exec.Command(oldRelay, "run", "--lane", "idle"))
 			var running [3]*process.Process
 			kills := 0
 			replaceKilled := func() {
@@ -177,6 +187,9 @@ func TestKeysFireOnceThroughKillsAndEdits(t *testing.T) {
 						t.Errorf("%s has lost minute %d of %d to %d", key, minute, first, last)
 					}
 				}
+			}
+			if !old.Running() || !strings.Contains(old.Log(), "cron expression") {
+				t.Errorf("the relay of 0.13.0 has ended, or never met a new expression:\n%s", old.Log())
 			}
 			if t.Logf("%d reports and %d kills", reports, kills); kills <= last-first {
 				t.Error("too few kills")
