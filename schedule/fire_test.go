@@ -130,6 +130,15 @@ func TestATimeFiresOnceAlthoughZoneFilesDiffer(t *testing.T) {
 	})
 }
 
+func TestAnExpressionThatMayMeanSomethingElseIsLoggedOnce(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.set("*/90 * * * *", "acme", "globex")
+		b.start()
+		b.after(12*time.Second, "acme 01T06:00", "globex 01T06:00")
+		b.log.Want(b.T, 1, "WARN", "*/90")
+	})
+}
+
 func TestASlowFunctionIsCalledOnceAndDelaysNobody(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		var calls atomic.Int64

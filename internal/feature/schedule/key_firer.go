@@ -38,6 +38,7 @@ type keyFirer struct {
 	calls     *keyCalls
 	blocked   blockedKeys
 	skips     keySkips
+	warned    warnedSpecs
 	receivers *entry // only checks that the events have some
 
 	pollAt      time.Time
@@ -56,6 +57,7 @@ func newKeyFirer(st store.Store, log *slog.Logger, declared keyed.Schedule) *key
 	f := &keyFirer{
 		name: declared.Name, store: st, log: log.With("schedule", declared.Name), size: firstPage,
 		calls:     newKeyCalls(declared, callsInPage),
+		warned:    warnedSpecs{},
 		receivers: newEntry(st, log, waybill.Schedule{Name: declared.Name}),
 	}
 	f.skips.log = f.log

@@ -117,6 +117,9 @@ func (p *keyPage) plan(ctx context.Context, rows []KeyRow, pause Command, wait t
 		s := &keyStep{row: row}
 		steps = append(steps, s)
 		err := s.findTimes(specs, p.now, paused)
+		if err == nil {
+			p.warned.warnOnce(p.log, row.Key, specs[row.Spec])
+		}
 		switch {
 		case err != nil:
 			s.fail(p.now, err)

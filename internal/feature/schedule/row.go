@@ -38,6 +38,12 @@ func LeavesOutTimes(l Line, now time.Time) bool {
 	return err == nil && leavesOutTimes(spec, spec.OwnTime(l.Next), now)
 }
 
+// HasFiredEarly reports whether a line only leaves out a time because a process with other zone files has just fired it.
+func HasFiredEarly(l Line, firedFor, now time.Time) bool {
+	spec, err := cronspec.Parse(l.Spec)
+	return err == nil && !firedFor.After(now) && spec.OwnTime(firedFor).After(now)
+}
+
 func leavesOutTimes(spec *cronspec.Spec, next, now time.Time) bool {
 	return next.After(spec.Next(now.Add(2 * time.Minute)))
 }

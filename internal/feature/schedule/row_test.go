@@ -52,6 +52,9 @@ func firedEarlier(b *testBundle) {
 	b.at("01-01T05:30")
 	b.otherZoneFiles("01-01T05:00", "01-02T05:00")
 	third := b.start(inTokyo)
+	if row := b.onlyRow(); !schedule.HasFiredEarly(row.Current, row.FiredFor, b.in2027("01-01T05:30")) {
+		b.Error("the status would blame the clock")
+	}
 	for _, now := range []string{"01-01T06:10", "01-02T06:10"} {
 		b.at(now)
 		first()

@@ -115,7 +115,8 @@ func firedAhead(s *read.State) (found []Finding) {
 // schedulesAhead finds the schedules that leave out times, because the clock was set back.
 func schedulesAhead(s *read.State) (found []Finding) {
 	for _, one := range s.Schedules {
-		if one.Paused || !schedule.LeavesOutTimes(schedule.Line{Spec: one.Spec, Next: one.Next}, s.At) {
+		line := schedule.Line{Spec: one.Spec, Next: one.Next}
+		if one.Paused || !schedule.LeavesOutTimes(line, s.At) || schedule.HasFiredEarly(line, one.Last, s.At) {
 			continue
 		}
 		found = append(found, Finding{
