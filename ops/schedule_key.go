@@ -1,7 +1,9 @@
 package ops
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -68,13 +70,86 @@ func FindScheduleKey(ctx context.Context, st store.Store, key string) ([]Schedul
 		if row.Key == "" {
 			continue
 		}
-		one := ScheduleKey{
-			Schedule: s.Name, Key: key, Spec: row.Spec, Last: row.FiredFor, Next: row.Next, Error: row.Error, Paused: s.Paused,
-		}
-		if !s.Paused && now.IsOlder(row.Next, read.RestartTime) {
-			one.Overdue = now.Age(row.Next).Seconds()
-		}
-		found = append(found, one)
+		found = append(found, scheduleKeyOf(s.Name, row, s.Paused, now.At))
 	}
 	return found, nil
+}
+
+func scheduleKeyOf(name string, row schedule.KeyRow, paused bool, now time.Time) ScheduleKey {
+	key := ScheduleKey{
+		Schedule: name, Key: row.Key, Spec: row.Spec, Last: row.FiredFor, Next: row.Next, Error: row.Error, Paused: paused,
+	}
+	if late := now.Sub(row.Next); !paused && !row.Next.IsZero() && late >= read.RestartTime {
+		key.Overdue = late.Seconds()
+	}
+	return key
+}
+
+// ScheduleKeyFilter selects a page of the keys of a schedule from waybill.EveryKey.
+type ScheduleKeyFilter struct {
+	Schedule string
+	Only     string // "failing" or "overdue", as ScheduleKeys counts them; empty for all keys
+	After    string // continues the list after this key
+	Limit    int    // defaults to 100, and is at most 10,000
+}
+
+// ListScheduleKeys returns a page of keys in the database's order, and the After of the next page. Continue until that is
+// empty, because with Only, a page can end early to limit its cost.
+func ListScheduleKeys(ctx context.Context, st store.Store, filter ScheduleKeyFilter) (page []ScheduleKey, next string, err error) {
+	now, err := st.Now(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	wanted, err := filter.at(now)
+	if err != nil {
+		return nil, "", err
+	}
+	rows, next, err := schedule.KeysOf(st).List(ctx, wanted)
+	if err != nil {
+		return nil, "", err
+	}
+	if len(rows) == 0 { // a misspelled name must not look like a schedule without failures
+		return []ScheduleKey{}, next, checkKeyedSchedule(ctx, st, filter.Schedule)
+	}
+	schedules, err := schedule.Rows(ctx, st)
+	if err != nil {
+		return nil, "", err
+	}
+	paused := slices.ContainsFunc(schedules, func(s schedule.Row) bool { return s.Name == filter.Schedule && s.Pause.EndsAfter(now) })
+	for _, row := range rows {
+		page = append(page, scheduleKeyOf(filter.Schedule, row, paused, now))
+	}
+	return page, next, nil
+}
+
+func (f ScheduleKeyFilter) at(now time.Time) (schedule.KeyFilter, error) {
+	wanted := schedule.KeyFilter{Schedule: f.Schedule, After: f.After, Limit: cmp.Or(f.Limit, 100)}
+	switch {
+	case schedule.CheckKey(f.Schedule) != nil:
+		return wanted, input.Errorf("%.100q is not the name of a schedule", f.Schedule)
+	case f.After != "" && schedule.CheckKey(f.After) != nil:
+		return wanted, input.Errorf("continue the list: %w", schedule.CheckKey(f.After))
+	case f.Limit < 0 || f.Limit > schedule.MaxCounted:
+		return wanted, input.Errorf("a page can't have %d keys: use a limit from 1 to 10,000", f.Limit)
+	case f.Only == "failing":
+		wanted.Failing = true
+	case f.Only == "overdue":
+		wanted.OverdueAt = now.Add(-read.RestartTime)
+	case f.Only != "":
+		return wanted, input.Errorf("there is no filter %.100q: use failing or overdue", f.Only)
+	}
+	return wanted, nil
+}
+
+// checkKeyedSchedule returns an error unless a schedule has keys, or is declared with waybill.EveryKey.
+func checkKeyedSchedule(ctx context.Context, st store.Store, name string) error {
+	names, err := schedule.KeysOf(st).Names(ctx)
+	if err != nil || slices.Contains(names, name) {
+		return err
+	}
+	found, err := readSchedule(ctx, st, name)
+	if err == nil && found.schedule.Keys == nil {
+		return input.Errorf("the schedule %s doesn't have keys, because it isn't declared with waybill.EveryKey", name)
+	}
+	return err
 }

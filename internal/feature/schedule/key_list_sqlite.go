@@ -1,0 +1,25 @@
+package schedule
+
+import "github.com/waybill-go/waybill/internal/storage/sqldb"
+
+func init() { listFeature.Add(sqldb.SQLite, &listSQLite) }
+
+const (
+	sqliteKeyPage = ` key > @after ORDER BY key LIMIT @limit`
+
+	sqliteSomeFailing = ` FROM (SELECT *` + sqliteFailing + ` LIMIT @counted)`
+	sqliteSomeDue     = ` FROM (SELECT *` + sqliteByTry + ` AND try_at <= @until LIMIT @counted)`
+)
+
+var listSQLite = listStatements{
+	all: `SELECT key` + keyColumns + sqliteKeys + ` AND` + sqliteKeyPage,
+	failing: filterStatements{
+		candidates: `SELECT count(*)` + sqliteSomeFailing,
+		sorted:     `SELECT key` + keyColumns + sqliteSomeFailing + ` WHERE` + sqliteKeyPage,
+	},
+	overdue: filterStatements{
+		candidates: `SELECT count(*)` + sqliteSomeDue,
+		sorted:     `SELECT key` + keyColumns + sqliteSomeDue + ` WHERE error IS NULL AND` + sqliteKeyPage,
+	},
+	lastFired: `SELECT max(fired_for) FROM (SELECT fired_for` + sqliteKeys + ` ORDER BY key LIMIT @counted)`,
+}
