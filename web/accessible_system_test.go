@@ -164,6 +164,7 @@ func limitedShop(t *testing.T) *sqlite.Store {
 	addOrdered(b.store.Info().Registry, "customer 42")
 	b.post("ada", "limit", "receiver=crm.notify&rate=1/h&reason=overload")
 	b.declareReport()
+	b.declareStatements("007", "acme", "broken-bikes", longName)
 	b.store.Info().Registry.Add(waybill.Receiver{
 		Key: "audit.log", Event: "order.*", Options: waybill.Options{Subscribe: true},
 		Run: func(context.Context, *waybill.Delivery) error { return nil },
@@ -268,6 +269,8 @@ func TestPagesAreAccessible(t *testing.T) {
 		{"subscriptions", limited, "subscriptions"},
 		{"limits", limited, "limits"},
 		{"schedules", limited, "schedules"},
+		{"schedule-key", limited, "schedules?key=broken-bikes"},
+		{"schedule-keys", limited, "schedule_keys?schedule=statements"},
 		{"batches", batches, "batches"},
 		{"batch", batches, "batch/2"},
 		{"cancel-batch", batches, "cancel_batch?batch=2"},

@@ -22,6 +22,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/connect/admin"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -60,6 +61,7 @@ func quotingRegistry() *waybill.Registry {
 		reg.Add(r)
 	}
 	waybill.Every(reg, "report", "@every 1m", func(time.Time) waybill.Event { return marked("targets", "schedule") })
+	waybill.EveryKey(reg, "scan", func(string, time.Time) (waybill.Event, error) { return marked("targets", "schedule"), nil })
 	return reg
 }
 
@@ -97,6 +99,9 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 	must(b.store.DB().Exec(`INSERT INTO waybill_incoming (name, payload) VALUES ('targets', '{"card":"SECRETincoming"}')`))
 	former := schedule.Row{Name: "former", Current: schedule.Line{Spec: "@daily", Next: time.Now()}}
 	must(schedule.TableOf(b.store).Write(ctx, former))
+	must(nil, b.store.Transaction(ctx, "", func(ctx context.Context, tx any, _ store.Store) error {
+		return schedule.SetKey(ctx, b.store, port.TxOf(tx), schedule.KeyChange{Schedule: "scan", Key: "acme", Spec: "* * * * *"})
+	}))
 	startBatch(b.t, other, "stuck", marked("targets", "following"))
 	startBatch(b.t, b.store, "waiting", waybill.Event{Name: "done"}, marked("retrying", "retrying"), marked("failed", "failed"))
 	time.Sleep(6 * time.Minute)
@@ -113,7 +118,7 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 var walkedForms = strings.Fields(`
 	- payload=true q=status:failed q=error:refused q=acme name=retrying name=unplanned name=blocked name=deferred
 	receiver=blocked receiver=deferred receiver=unplanned receiver=targets receiver=blocked&target=acme
-	receiver=blocked&rate=1/s kind=missed&receiver=missed schedule=report schedule=former id=1 batch=1`)
+	receiver=blocked&rate=1/s kind=missed&receiver=missed schedule=report schedule=former schedule=scan id=1 batch=1`)
 
 // walk sends each form to each route of the router, and returns the routes that have shown each marker.
 func (b *testBundle) walk(user User) map[string][]string {

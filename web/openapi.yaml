@@ -95,6 +95,14 @@ paths:
       parameters:
         - {name: key, in: query, description: also return the times of this key in each schedule that has it, schema: {type: string}}
       responses: {"200": {description: The schedules, content: {application/json: {schema: {$ref: "#/components/schemas/web.scheduleList"}}}}}
+  /api/schedule_keys:
+    get:
+      summary: The keys of a schedule from EveryKey, with their times and errors
+      parameters:
+        - {name: schedule, in: query, required: true, schema: {type: string}}
+        - {name: only, in: query, description: "failing keys have an error; overdue ones don't, and haven't been tried 30 seconds after their time", schema: {type: string, enum: [failing, overdue]}}
+        - {name: after, in: query, description: the value of next in the previous page, schema: {type: string}}
+      responses: {"200": {description: A page of keys, content: {application/json: {schema: {$ref: "#/components/schemas/web.scheduleKeyList"}}}}}
   /api/batches:
     get:
       summary: The batches with their progress and what they wait for, newest first
@@ -1610,7 +1618,7 @@ components:
                   type: string
               keys:
                   $ref: '#/components/schemas/ops.ScheduleKeys'
-                  description: Keys is set for a schedule from waybill.EveryKey. That has neither Spec nor Last, and Next is the first of all keys.
+                  description: Keys is set for a schedule from waybill.EveryKey. That doesn't have a Spec, and Next is the first of all keys. Last is the latest among its first 10,000 keys, and a status leaves it out.
               last:
                   description: the latest time that has fired
                   type: string
@@ -3111,6 +3119,20 @@ components:
                   type: integer
               waiting:
                   type: integer
+      web.scheduleKeyList:
+          type: object
+          required: [at, keys]
+          properties:
+              at:
+                  type: string
+                  format: date-time
+              keys:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.ScheduleKey'
+              next:
+                  description: after= of the next page, which can also follow a page that isn't full
+                  type: string
       web.scheduleList:
           type: object
           required: [at, schedules]

@@ -89,6 +89,7 @@ func TestOpenAPI(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.insert("order.placed", "{")
 		b.declareReport()
+		b.declareStatements("acme")
 		failed := b.incident()
 		if got := b.get("rita", "api/openapi.yaml"); got.status != 200 || got.body != string(openAPI) {
 			t.Errorf("api/openapi.yaml has the status %d, and is not the file", got.status)
@@ -121,6 +122,9 @@ func TestOpenAPI(t *testing.T) {
 			if strings.Contains(v.path, "batch") {
 				id = startBatch(b.t, b.store, "march", waybill.Event{Name: "import.done"})
 				form.Set("batch", fmt.Sprint(id))
+			}
+			if v.path == "/schedule_keys" {
+				form.Set("schedule", "statements")
 			}
 			if v.path == "/remove_schedule" {
 				form.Set("schedule", b.formerSchedule(v.method))

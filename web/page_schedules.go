@@ -15,7 +15,7 @@ var schedulesSection = section{
 	pages: []view{{
 		path: "/schedules", name: "schedules", answer: sharingPages(schedules), back: withoutParameters,
 		accepts: []parameter{scheduleKeyParam.orEmpty()},
-	}},
+	}, scheduleKeysView},
 	actions: []action{{
 		name: "run_schedule", do: onSchedule(ops.RunSchedule), Title: "Run now", Single: true,
 		accepts: []parameter{scheduleParam.once()},
@@ -46,6 +46,12 @@ type scheduleList struct {
 func (l *scheduleList) HasKeys() bool {
 	return slices.ContainsFunc(l.Schedules, func(s ops.Schedule) bool { return s.Keys != nil })
 }
+
+// CanRun reports whether a schedule can be run on request.
+func (*scheduleList) CanRun(s ops.Schedule) bool { return s.Relays > 0 && s.Keys == nil }
+
+// CanRunAny reports whether an operator sees a button for that.
+func (l *scheduleList) CanRunAny() bool { return slices.ContainsFunc(l.Schedules, l.CanRun) }
 
 // Keys counts the keys of a schedule.
 func (*scheduleList) Keys(n int) string { return phrase.ScheduleKeys(n) }
