@@ -21,6 +21,7 @@ import (
 	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/relay"
+	"github.com/waybill-go/waybill/schedule"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -78,6 +79,9 @@ func (s *shop) run(ctx context.Context) error {
 	if err := s.importProducts(ctx, firstImport-int(firstImportAge.Minutes())*sellerRate); err != nil {
 		return err
 	}
+	if err := s.inTx(ctx, s.setStatementTimes); err != nil {
+		return err
+	}
 	if s.Opened != nil {
 		if err := s.Opened(s.store, s.queue); err != nil {
 			return err
@@ -89,6 +93,16 @@ func (s *shop) run(ctx context.Context) error {
 	group.Go(func() error { return s.outbox.Run(ctx) })
 	group.Go(func() error { return s.trade(ctx, started) })
 	return group.Wait()
+}
+
+func (s *shop) setStatementTimes(ctx context.Context, tx *sql.Tx) error {
+	for i, customer := range customers {
+		times := statementTimes[i%len(statementTimes)]
+		if err := schedule.Set(ctx, s.store, waybill.FromSQL(tx), statementSchedule, customer, times); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // serve runs one worker for some lanes, and their relays.

@@ -40,6 +40,9 @@ type (
 	offerMade struct {
 		Customer string `json:"customer"`
 	}
+	statementDue struct {
+		Customer string `json:"customer"`
+	}
 	reportDue struct {
 		Report string `json:"report"`
 	}
@@ -52,6 +55,7 @@ const (
 	invoiceCreate  = "invoice.create"  // has failed deliveries
 	mailReceipt    = "mail.receipt"    // often needs a retry
 	mailReview     = "mail.review"     // is delayed
+	mailStatement  = "mail.statement"  // gets the events of a schedule with keys, and shares a rate with mailReceipt
 	partnerWebhook = "partner.webhook" // has a rate per key, and one key has a backlog
 	campaignSend   = "campaign.send"   // gets bursts, for which its own worker is too small
 	reportBuild    = "report.build"    // gets the events of schedules, and those that follow batches
@@ -62,6 +66,8 @@ const (
 	sellerRate  = 60   // runs of partnerWebhook per minute and key
 	reviewDelay = 20 * time.Minute
 	mailBusy    = "451 the mail server is busy, try again later"
+
+	statementSchedule = "statements"
 )
 
 // usualRun has the average run time of each receiver that has a past.
@@ -78,6 +84,7 @@ func (s *shop) registry() *waybill.Registry {
 	waybill.Declare[orderShipped](reg, "order.shipped")
 	waybill.Declare[productChanged](reg, "product.changed")
 	waybill.Declare[offerMade](reg, "offer.made")
+	waybill.Declare[statementDue](reg, "statement.due")
 	waybill.Declare[reportDue](reg, "report.due")
 
 	waybill.On(reg, stockReserve, func(ctx context.Context, _ orderPlaced) error {
@@ -99,12 +106,22 @@ func (s *shop) registry() *waybill.Registry {
 		return work(ctx, usualRun[invoiceCreate])
 	})
 
+	mailServer := waybill.Flow{Limit: waybill.Limit{Rate: 10}, SharedRate: "mail-server"}
 	waybill.On(reg, mailReceipt, func(ctx context.Context, _ orderPaid) error {
 		if err := work(ctx, usualRun[mailReceipt]); err != nil || rand.Float64() >= busyShare {
 			return err
 		}
 		return errors.New(oneOf(mailBusy, "read: connection reset by peer"))
-	}, waybill.Options{Lane: "mail", Backoff: waybill.Backoff{Base: 20 * time.Second, Max: 40 * time.Second}})
+	}, waybill.Options{Lane: "mail", Flow: &mailServer, Backoff: waybill.Backoff{Base: 20 * time.Second, Max: 40 * time.Second}})
+
+	statements := mailServer
+	statements.Key = waybill.KeyOf(func(e statementDue) string { return e.Customer })
+	waybill.On(reg, mailStatement, func(ctx context.Context, _ statementDue) error {
+		return work(ctx, usualRun[mailReceipt])
+	}, waybill.Options{Lane: "mail", Flow: &statements})
+	waybill.EveryKey(reg, statementSchedule, func(customer string, _ time.Time) (statementDue, error) {
+		return statementDue{customer}, nil
+	})
 
 	later := func(_ context.Context, e orderShipped) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: e.Customer, DueAt: e.ReviewAt}}, nil

@@ -28,6 +28,9 @@ var sellers = []string{"little-lamps", "north-wool", "paper-and-ink"}
 
 var customers = []string{"acme", "birch-cafe", "contoso", "delta-bikes", "evergreen", "fjord-books", "globex", "hooli"}
 
+// statementTimes are what the customers have chosen, in turn. Some are frequent, so that a visitor sees them fire.
+var statementTimes = []string{"* * * * *", "0 8 * * 1", "*/5 * * * *", "30 6 1 * *"}
+
 // ordersPerMinute rises and falls a few times an hour.
 func ordersPerMinute(at time.Time) float64 {
 	return 17 + 4*math.Cos(2*math.Pi*float64(at.UnixNano())/float64(23*time.Minute))
