@@ -168,6 +168,9 @@ func TestCompatibleJSON(t *testing.T) {
 		check("batches", "", []ops.Batch{})
 		check("batches cancel", "1", ops.Effect{})
 
+		b.setKey("scan", "acme")
+		check("schedules keys", "scan", []ops.ScheduleKey{})
+
 		declared := b.receivers
 		b.receivers = "" // a declared schedule cannot be removed
 		check("schedules remove", "rare --dry-run", ops.Effect{})

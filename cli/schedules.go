@@ -24,7 +24,8 @@ func (a *app) schedulesCommand() *cobra.Command {
 The schedules are read from the database, so you don't need a receivers file. RELAYS is the
 number of running processes that can fire the schedule, not counting "relay --once".
 
-A schedule from waybill.EveryKey has one line for all its keys. Use --key to see one of them.`,
+A schedule from waybill.EveryKey has one line for all its keys. Use --key to see one of them,
+or "bridge schedules keys" to list them.`,
 		Example: "  bridge schedules\n  bridge schedules --json | jq -r '.[] | select(.overdue_seconds) | .name'",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		if cmd.Flags().Changed("key") {
@@ -37,6 +38,7 @@ A schedule from waybill.EveryKey has one line for all its keys. Use --key to see
 		return printAs(cmd, schedules, func(out io.Writer) { a.printSchedules(out, schedules) })
 	})
 	cmd.Flags().StringVar(&key, "key", "", "show the times of this key, such as a customer, in each schedule that has it")
+	cmd.AddCommand(a.scheduleKeysCommand())
 	cmd.AddCommand(a.runScheduleCommand(), a.pauseScheduleCommand(), a.resumeScheduleCommand(), a.removeScheduleCommand())
 	return cmd
 }
@@ -111,12 +113,7 @@ func (a *app) scheduleAction(cmd *cobra.Command, change scheduleChange) *cobra.C
 
 func (a *app) withScheduleChange(cmd *cobra.Command, action *ops.Action, change scheduleChange) *cobra.Command {
 	addEffectFlags(cmd, action)
-	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return usagef("name one schedule, as `bridge schedules` lists it")
-		}
-		return nil
-	}
+	cmd.Args = oneSchedule
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.withStore(cmd, func(st store.Store) error {
 			effect, err := change(cmd.Context(), st, args[0], *action)
@@ -127,6 +124,13 @@ func (a *app) withScheduleChange(cmd *cobra.Command, action *ops.Action, change 
 		})
 	}
 	return cmd
+}
+
+func oneSchedule(_ *cobra.Command, args []string) error {
+	if len(args) != 1 {
+		return usagef("name one schedule, as `bridge schedules` lists it")
+	}
+	return nil
 }
 
 func (a *app) printSchedules(out io.Writer, schedules []ops.Schedule) {

@@ -94,16 +94,33 @@ func TestKeysOfASchedule(t *testing.T) {
 		}
 		b.receivers = ""
 		for pattern, args := range map[string][]string{
-			`(?m)^scan +2 keys +- +2060-01-01 00:00:00 +0 +"no running relay declares it; FAILS for 1 key, starting with o'brien\\x1b\[2J: no plan`: nil,
-			`(?m)^scan +@daily +2060-01-01 00:00:00 +2060-01-02 00:00:00\n\z`:                                                                       {"--key", "acme"},
-			`(?m)^scan FAILS: "no plan for o'brien\\x1b\[2J"$`:                                                                                      {"--key", odd},
-			`\Ano schedule has this key\n\z`:                                                                                                        {"--key", "nobody"},
-			`\A\[\]\n\z`:                                                                                                                            {"--key", "nobody", "--json"},
-			`"keys": {\s+"count": 2,\s+"overdue": 0,\s+"failing": 1,`:                                                                               {"--json"},
+			`(?m)^scan +2 keys +2060-01-01 00:00:00 +2060-01-01 00:00:00 +0 +"no running relay declares it; FAILS for 1 key, starting with o'brien\\x1b\[2J: no plan`: nil,
+			`(?m)^scan +@daily +2060-01-01 00:00:00 +2060-01-02 00:00:00\n\z`:                                                                                         {"--key", "acme"},
+			`(?m)^scan FAILS: "no plan for o'brien\\x1b\[2J"$`:                                                                                                        {"--key", odd},
+			`\Ano schedule has this key\n\z`:                                                                                                                          {"--key", "nobody"},
+			`(?m)^acme +@daily +2060-01-01 00:00:00 +2060-01-02 00:00:00\n"o'brien\\x1b\[2J" +@daily +- `:                                                             {"keys", "scan"},
+			`\AKEY .*\n"o'brien.*\n\n"o'brien\\x1b\[2J" FAILS: "no plan`:                                                                                              {"keys", "scan", "--only", "failing"},
+			`\Ano keys were found\n\z`:                               {"keys", "scan", "--only", "overdue"},
+			`\A\[\s+{\s+"schedule": "scan",\s+"key": "acme",[^{]+\z`: {"keys", "scan", "--after", "-x", "--limit", "1", "--json"},
+			`\A\[\]\n\z`: {"--key", "nobody", "--json"},
+			`"keys": {\s+"count": 2,\s+"overdue": 0,\s+"failing": 1,`: {"--json"},
 		} {
 			if got := b.succeeds(append([]string{"schedules"}, args...)...).out; !regexp.MustCompile(pattern).MatchString(got) {
 				t.Errorf("%q:\n%s\nwant %s", args, got, pattern)
 			}
 		}
 	})
+}
+
+// setKey gives a key daily times, as another program would.
+func (b *testBundle) setKey(name, key string) {
+	b.t.Helper()
+	reg := waybill.NewRegistry()
+	waybill.EveryKey(reg, name, func(string, time.Time) (waybill.Event, error) { return waybill.Event{}, nil })
+	st := b.openSQLite(reg)
+	if err := st.Transaction(b.t.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {
+		return schedule.SetKey(ctx, st, port.TxOf(tx), schedule.KeyChange{Schedule: name, Key: key, Spec: "@daily"})
+	}); err != nil {
+		b.t.Fatal(err)
+	}
 }
