@@ -2308,6 +2308,11 @@ components:
               size:
                   description: how many of its messages may wait
                   type: integer
+              skipping_schedules:
+                  description: SkippingSchedules are those of KeyedSchedules whose keys skip times, because the relay can't keep up with them.
+                  type: array
+                  items:
+                      type: string
               stalled:
                   description: messages wait and no worker takes any
                   type: boolean
