@@ -18,9 +18,9 @@ import (
 // goroutines. If you use database/sql, see package [sqltx].
 //
 // DB uses a transaction from its own pool, which [DB.InTx] or [waybill.WithTx] has added to the context, so wrap one pool
-// for each database. DB ignores another pool's InTx. It also ignores another pool's transaction from WithTx, or from a
-// sqltx.DB, unless both databases have the same name: then it returns an error. Some transactions don't show their pool,
-// such as savepoints, and DB uses those if they have its pool's host, database, user and parameters.
+// for each database. DB ignores another pool's InTx. It also ignores another pool's transaction from WithTx, unless both
+// databases have the same name: then it returns an error. Some transactions don't show their pool, such as savepoints,
+// and DB uses those if they have its pool's host, database, user and parameters.
 //
 // In a [waybill.OnTx] receiver, DB uses the receiver's transaction, with the role and settings of the store. That has to
 // be a pgx.Tx, on the same server and with the same search_path, or DB returns an error. It ignores a receiver on a

@@ -34,9 +34,12 @@ func (p pgxPool) Locate(ctx context.Context) (place port.Place, err error) {
 	if p.pool == nil {
 		return place, errors.New("the store doesn't have a pool: add its transaction to the context with waybill.WithTx")
 	}
-	custom := maps.Clone(p.pool.Config().ConnConfig.RuntimeParams)
-	maps.DeleteFunc(custom, func(name, _ string) bool { return !strings.Contains(name, ".") })
-	place.Settings = fmt.Sprint(custom)
+	place.Settings = map[string]string{}
+	for name, value := range p.pool.Config().ConnConfig.RuntimeParams {
+		if strings.Contains(name, ".") {
+			place.Settings[name] = value
+		}
+	}
 	row := p.pool.QueryRow(ctx, join.PostgresPlaceSQL, pgx.QueryExecModeExec)
 	err = row.Scan(&place.Database, &place.Server, &place.SearchPath)
 	return place, err

@@ -20,8 +20,8 @@ import (
 //
 // DB uses a transaction from its own pool, which [DB.InTx] or [waybill.WithTx] has added to the context, so wrap one pool
 // for each database. On SQLite, that has to be the store's. DB ignores another pool's InTx. It also ignores another
-// pool's transaction from WithTx, or from a postgres.DB, unless both databases have the same name: then it returns an
-// error. On PostgreSQL, a pgx.Tx from WithTx is always an error.
+// pool's transaction from WithTx, unless both databases have the same name: then it returns an error.
+// On PostgreSQL, a pgx.Tx from WithTx is always an error.
 //
 // In a [waybill.OnTx] receiver, DB uses the receiver's transaction, with the role and settings of the store. That has to
 // be a *sql.Tx, on the same server and with the same search_path, or DB returns an error. It ignores a receiver on a

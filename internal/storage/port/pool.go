@@ -18,7 +18,8 @@ type Place struct {
 	Database   string
 	Server     string // identifies the running server, whatever address or pooler leads to it
 	SearchPath string // only in PostgreSQL; each schema is followed by a comma
-	Settings   string // the program's own, such as a tenant for row-level security; empty if they are unknown
+	// Settings are the custom ones, such as a tenant for row-level security. They are nil if they are unknown.
+	Settings map[string]string
 }
 
 // Difference says why a statement for p could do something else in a transaction at the store's place, or returns "".
@@ -30,8 +31,15 @@ func (p Place) Difference(store Place) string {
 	case !strings.HasPrefix(store.SearchPath, p.SearchPath):
 		return "have the search_paths {" + strings.TrimSuffix(store.SearchPath, ",") + "} and {" +
 			strings.TrimSuffix(p.SearchPath, ",") + "}"
-	case p.Settings != "" && store.Settings != "" && p.Settings != store.Settings:
-		return "have different custom settings"
+	case p.Settings == nil || store.Settings == nil:
+		return ""
+	}
+	for _, settings := range []map[string]string{p.Settings, store.Settings} {
+		for name := range settings {
+			if p.Settings[name] != store.Settings[name] {
+				return "differ in the setting " + name
+			}
+		}
 	}
 	return ""
 }

@@ -25,7 +25,7 @@ type comparison struct {
 // locate returns the places of the wrapper's pool and another one. They are only good for comparing with each other.
 func (f *Finder) locate(ctx context.Context, pool port.Pool) (own, other port.Place, err error) {
 	own.Database, other.Database = f.Pool.Engine(), pool.Engine()
-	if own.Database != "" && other.Database != "" && own != other { // no need to wait for a connection
+	if own.Database != "" && other.Database != "" && own.Database != other.Database { // no need to wait for a connection
 		return own, other, nil
 	}
 	c := f.comparisonWith(pool)

@@ -5,8 +5,7 @@
 // enough that a transaction is on the same database, because tenants' pools can differ in a role or any setting. So a
 // wrapper takes the innermost transaction from its own pool, and treats the others as follows:
 //
-//   - One that another wrapper's InTx has begun is meant for that wrapper, and is ignored. But one program's pgx and
-//     database/sql often share a database, so between those, the next rule applies.
+//   - One that another wrapper's InTx has begun is meant for that wrapper, and is ignored.
 //   - One from waybill.WithTx is ignored if its database has another name. Otherwise the program may expect the wrapper
 //     to use it, so that is an error.
 //   - A receiver's is used if the store and the wrapper lead to the same place, because a store can have its own pool.
@@ -68,12 +67,8 @@ func (f *Finder) Find(ctx context.Context) (waybill.Tx, error) {
 }
 
 func (f *Finder) isOwn(ctx context.Context, link *txchain.Link, tx waybill.Tx) (bool, error) {
-	wrappers, isOfInTx := link.Pool.(port.Pool)
-	if isOfInTx && f.Accept(tx) == nil {
-		return wrappers == f.Pool, nil
-	}
-	if isOfInTx {
-		return false, f.checkIsElsewhere(ctx, wrappers, tx)
+	if link.Pool != nil {
+		return link.Pool == f.Pool, nil
 	}
 	if !isOfSQL(tx) {
 		isOwn, err := f.IsOwnPgx(ctx, tx)

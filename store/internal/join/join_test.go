@@ -250,12 +250,22 @@ func TestAReceiverComparesTheSettingsOfTheStoresPool(t *testing.T) {
 	}
 	bubble.Run(t, "another tenant", func(t *testing.T) {
 		b, app := withSettings(t, map[string]string{"app.tenant": "acme"})
-		b.expectReceiverFails("custom settings", app.book)
+		b.expectReceiverFails("setting app.tenant", app.book)
 	})
 	bubble.Run(t, "a longer search_path", func(t *testing.T) {
 		b, app := withSettings(t, map[string]string{"search_path": "public, bubble, pg_catalog, waybill"})
 		b.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return app.book(ctx) })
 		b.expectBookings(1)
+	})
+}
+
+func TestAnotherWrappersInTxNeedsNoConnectionToCompare(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b, other := setupSQL(t, stores.Kind{New: stores.Postgres}), setupPgx(t)
+		b.database.SQL().SetMaxOpenConns(1)
+		noError(t, b.inTx(t.Context(), other.book))
+		other.expectBookings(1)
 	})
 }
 
@@ -297,7 +307,6 @@ func TestRefusesTheOtherDriversTransaction(t *testing.T) {
 		ofSQL, _ := viaSQL.begin()
 		expectError(t, "needs a *sql.Tx", viaSQL.book(waybill.WithTx(t.Context(), ofPgx)))
 		expectError(t, "needs a pgx.Tx", b.book(waybill.WithTx(t.Context(), ofSQL)))
-		expectError(t, "needs a *sql.Tx", b.inTx(t.Context(), viaSQL.book))
 		_, err := b.count(waybill.WithTx(t.Context(), ofSQL))
 		expectError(t, "needs a pgx.Tx", err)
 		noError(t, setupSQL(t, mysqlKind).book(waybill.WithTx(t.Context(), ofPgx)))
