@@ -24,7 +24,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
-	"github.com/waybill-go/waybill/internal/test/release"
+	releases "github.com/waybill-go/waybill/internal/test/release"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/schedule"
@@ -104,7 +104,7 @@ func (e *keyEditor) edit(ctx context.Context, random *rand.Rand) error {
 func TestKeysFireOnceThroughKillsAndEdits(t *testing.T) {
 	t.Parallel()
 	const oldMain = "internal/test/e2e/oldrelay"
-	oldRelay := release.Build(t, "e5e51f8f", oldMain, oldMain)
+	oldRelay := releases.Build(t, "e5e51f8f", oldMain, oldMain)
 	for _, kind := range append(stores.Kinds(), stores.Kind{Name: "pgbouncer"}) {
 		t.Run(kind.Name, func(t *testing.T) {
 			parallelButBusy(t)
