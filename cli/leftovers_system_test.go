@@ -369,3 +369,16 @@ func TestLeftoversInEveryOlderFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestLeftoversTellAReadOnlyRoleWhatTheyNeed(t *testing.T) {
+	t.Parallel()
+	db := stores.Postgres(t, stores.Options{Shared: true})
+	db.Exec(`INSERT INTO #watch VALUES ('mail', 'missed', 'order.placed', '["mail"]', 0)`)
+	role, url := services.PostgresRole(t, db.URL())
+	db.Exec(`GRANT USAGE ON SCHEMA waybill TO ` + role + `; GRANT SELECT ON ALL TABLES IN SCHEMA waybill TO ` + role)
+	db.Connect(services.PoolConfig(t, url))
+	_, err := ops.Leftovers(t.Context(), db.Open(waybill.NewRegistry()))
+	if err == nil || !strings.Contains(err.Error(), "the role that your relays use") {
+		t.Errorf("got %v, want advice about the role", err)
+	}
+}

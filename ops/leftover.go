@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -81,7 +82,11 @@ func countMisses(ctx context.Context, st store.Store, now *read.Overview) (left 
 		return nil, err
 	}
 	if len(now.Processes) == 0 { // otherwise it is too early for a final answer, and the relays are still checking
-		if err := tables.CatchUp(ctx); err != nil {
+		err := tables.CatchUp(ctx)
+		if sqldb.IsDenied(err) {
+			return nil, fmt.Errorf("look for missed events: %w: connect with the role that your relays use", err)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -3,8 +3,6 @@ package missed
 import (
 	"context"
 	"slices"
-
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
 // CatchUp records the misses that relays would find if they started again. It needs no declarations, so it also covers
@@ -26,8 +24,7 @@ func (t *Table) CatchUp(ctx context.Context) error {
 		if checked >= h.complete {
 			continue
 		}
-		// A role that can only read still gets its answer if nothing was missed.
-		if _, err := t.Advance(ctx, group, h.complete); err != nil && !sqldb.IsDenied(err) {
+		if _, err := t.Advance(ctx, group, h.complete); err != nil {
 			return err
 		}
 	}
