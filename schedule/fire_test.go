@@ -196,7 +196,7 @@ func TestKeysThatFailSlowlyHardlyDelayTheOthers(t *testing.T) {
 		b.after(5 * time.Second)
 		stop()
 		b.at("01-01 06:05:00") // as between two runs of a relay with --once
-		b.contains(b.problems(), "hasn't fired for 40 keys", ": timeout")
+		b.contains(b.problems(), "hasn't fired for 40 keys", ": timeout", "schedules keys --only failing report")
 	})
 }
 

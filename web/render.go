@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -86,6 +87,7 @@ var functions = template.FuncMap{
 
 	// For lists and for a delivery's page.
 	"word":         searchWord,
+	"runID":        schedule.RunID,
 	"receiverName": ops.ReceiverName,
 	"ofOutbox":     stored.OfOutbox,
 	"queue":        stored.AsynqQueue,

@@ -151,13 +151,19 @@ func (p *keyPage) addEvents() {
 		case err != nil:
 			s.fail(p.now, err)
 		default:
-			envelope := occurred(event, s.at)
-			if !p.inTest { // a jump of a test's clock is not an outage
-				envelope.WaitingSince = cmp.Or(envelope.WaitingSince, s.at)
-			}
-			s.event = envelope
+			s.event = p.envelope(event, s)
 		}
 	}
+}
+
+func (p *keyPage) envelope(event any, s *keyStep) waybill.Envelope {
+	envelope := occurred(event, s.at)
+	raw, _ := valueOf[waybill.Event](envelope.Event)
+	envelope.CorrelationID = cmp.Or(envelope.CorrelationID, raw.CorrelationID, RunID(p.name, s.row.Key, s.at))
+	if !p.inTest { // a jump of a test's clock is not an outage
+		envelope.WaitingSince = cmp.Or(envelope.WaitingSince, s.at)
+	}
+	return envelope
 }
 
 // fire returns an error if the transaction has to end.

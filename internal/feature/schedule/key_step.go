@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/cronspec"
 	"github.com/waybill-go/waybill/store"
@@ -106,4 +108,10 @@ func (r KeyRow) coveredUntil(spec *cronspec.Spec) time.Time {
 		return r.ChangedAt
 	}
 	return clock.Latest(r.Next, spec.OwnTime(r.Next))
+}
+
+// RunID is the default correlation id of the event for one time of a key. It is a UUID like that of any other event, but
+// the dashboard can compute it, and so find the key's last run without a further column.
+func RunID(name, key string, at time.Time) string {
+	return uuid.NewSHA1(uuid.NameSpaceOID, fmt.Appendf(nil, "%q %q %d", name, key, at.Unix())).String()
 }

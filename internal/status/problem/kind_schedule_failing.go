@@ -75,14 +75,20 @@ func failingSchedules(s *read.State, failing []read.Schedule) Finding {
 // failingKeys is for a schedule whose other keys may be firing.
 func failingKeys(s *read.State, one read.Schedule) Finding {
 	late := min(max(1, one.Keys.Failing+one.Keys.Overdue), one.Keys.Keys)
+	const advice = "Once you fix the cause, each key will fire for its latest missed time within about a minute. "
+	remedy := Remedy{Advice: advice + "To see this key:", Command: command.ScheduleKey(one.FailingKey)}
+	if late > 1 {
+		only := "overdue"
+		if one.Keys.Failing > 0 {
+			only = "failing"
+		}
+		list := command.Schedules + " keys --only " + only + command.LastArgument(one.Name)
+		remedy = Remedy{Advice: advice + "To list the keys:", Command: list}
+	}
 	return Finding{
-		Kind: ScheduleFailing, Since: one.DueSince, Details: []string{one.Failure},
+		Kind: ScheduleFailing, Since: one.DueSince, Details: []string{one.Failure}, Remedy: remedy,
 		What: fmt.Sprintf("the schedule %s hasn't fired for %s, the first of which was due at %s",
 			one.Name, phrase.ScheduleKeys(late), s.Clock(one.DueSince)),
-		Remedy: Remedy{
-			Advice:  "Once you fix the cause, each key will fire for its latest missed time within about a minute. To see this key:",
-			Command: command.ScheduleKey(one.FailingKey),
-		},
 	}
 }
 
