@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/schedule"
 )
 
 const (
@@ -163,6 +164,38 @@ func TestAKeyFiresAlthoughItsOrderedKeyIsAlwaysInUse(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOpenTransactionsLeaveTheRelayTimeForOtherKeys(t *testing.T) {
+	bubble.Slow(t)
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, stores.MySQL(t, testDatabase))
+		b.orderByCompany()
+		reg := b.registry()
+		waybill.EveryKey(reg, "slow", func(string, time.Time) (any, error) {
+			time.Sleep(20 * time.Millisecond)
+			return waybill.Event{Name: "checked", Payload: []byte("{}")}, nil
+		})
+		b.app = b.db.Open(reg)
+		tx, open := b.begin(), b.begin()
+		for _, key := range numbered(600) {
+			b.must(schedule.Set(b.Context(), b.app, waybill.FromSQL(tx), "slow", key, atSix))
+		}
+		b.must(tx.Commit())
+		for _, company := range numbered(10) {
+			b.set(atSix, company+"/ann")
+			_, err := b.app.Fire(b.Context(), waybill.FromSQL(open), reportDue{Customer: company + "/app"})
+			b.must(err)
+		}
+		b.at("01-01 05:59:59")
+		b.run(b.app)
+		time.Sleep(13 * time.Second)
+		if fired := b.db.Count("event WHERE name = 'checked'"); fired != 600 {
+			b.Errorf("%d of 600 keys have fired after 12 s, although they only need about 7 s", fired)
+		}
+		b.log.Want(t, 0, "schedule failed")
+	})
 }
 
 func (b *testBundle) orderByCompany() {

@@ -51,9 +51,9 @@ func TestKeysInConstantUse(t *testing.T) {
 	b := setup(t, stores.Postgres(t, stores.Options{Shared: true, Conns: 20}))
 	b.orderByCompany()
 	b.at("01-01 05:00:00")
-	keys := []string{"acme/ann", "acme/bob", "globex/cid"}
-	b.set(atSix, append(keys, "stuck/dan")...)
-	_, err := b.app.Fire(b.Context(), waybill.FromSQL(b.begin()), reportDue{Customer: "stuck/app"})
+	keys := []string{"acme/ann", "acme/bob", "globex/cid"} // the stuck key is the first to be waited for
+	b.set(atSix, append([]string{"a stuck one/dan"}, keys...)...)
+	_, err := b.app.Fire(b.Context(), waybill.FromSQL(b.begin()), reportDue{Customer: "a stuck one/app"})
 	b.must(err)
 	b.keepInUse("acme/app")
 	b.keepInUse("globex/app")
@@ -63,4 +63,5 @@ func TestKeysInConstantUse(t *testing.T) {
 	for _, key := range keys {
 		poll.Until(t, key+" to fire", func() bool { return !b.get(key).Last.IsZero() })
 	}
+	b.log.Want(t, 0, "schedule failed")
 }

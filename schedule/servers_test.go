@@ -129,6 +129,7 @@ func TestADeleteWithAnOldSnapshotDoesNotLeaveTheKey(t *testing.T) {
 		defer tx.Rollback()
 		b.must(tx.QueryRow("SELECT count(*) FROM " + b.db.Prefix + "schedule_key").Scan(new(int)))
 		b.set(atSix, "acme")
+		b.must(b.deleteIn(tx, "never set"))
 		if err := b.deleteIn(tx, "acme"); err != nil {
 			b.contains(err, stores.Pick(b.db, map[string]string{"postgres": "40001", "mysql": "1020"}))
 			return

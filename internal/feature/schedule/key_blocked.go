@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,16 +12,38 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// lockWait is how long a page waits for an ordered key. If that was in vain, pages don't wait for as long again.
-const lockWait = time.Second
+// A page that has locked rows must not wait for an ordered key, because its holder may be waiting for one of those rows. But
+// without waiting, it would never get a key that the application's transactions pass from one to the next. So once a key
+// has met a lock twice, a later page joins the queue for that lock before it locks any row, and then continues as usual.
+//
+// A transaction that stays open makes every such wait fail. So a key has to pause for longer after each failure, keys with
+// fewer failures go first, and all schedules share one budget for waiting.
 
-// blockedKeys are the keys whose events keep meeting a lock. A page that has locked rows must not wait for an ordered key,
-// because its holder may be waiting for one of those rows. But without waiting, it would never get a key that the
-// application's transactions pass from one to the next. So the next page joins the queue for one such key before it locks
-// any row, and then continues as usual.
+const (
+	// lockWait is below PostgreSQL's deadlock_timeout, so that the relay gives up before the application has to.
+	lockWait     = 800 * time.Millisecond
+	maxWaitPause = time.Minute
+)
+
+// waitBudget limits waiting to a fifth of the time, unless the relay has no other keys to fire.
+type waitBudget struct{ nextAt time.Time }
+
+func (b *waitBudget) allowsWait() bool { return !time.Now().Before(b.nextAt) }
+
+func (b *waitBudget) spend(waited time.Duration) { b.nextAt = time.Now().Add(4 * waited) }
+
+func (b *waitBudget) refill() { b.nextAt = time.Time{} }
+
+// blockedKey is a key whose event keeps meeting a lock.
+type blockedKey struct {
+	step     *keyStep // of its latest try
+	failures int      // of waits
+	waitAt   time.Time
+}
+
 type blockedKeys struct {
-	queue  []*keyStep // oldest first
-	waitAt time.Time
+	budget *waitBudget
+	queue  []*blockedKey // oldest first
 }
 
 // add leaves out a key that has met its first lock, because that is usually gone by the next try.
@@ -29,34 +52,65 @@ func (b *blockedKeys) add(steps []*keyStep) {
 		if !s.isBlocked || s.row.Error == "" {
 			continue
 		}
-		known := slices.IndexFunc(b.queue, func(queued *keyStep) bool { return queued.row.Key == s.row.Key })
+		known := slices.IndexFunc(b.queue, func(k *blockedKey) bool { return k.step.row.Key == s.row.Key })
 		if known >= 0 {
-			b.queue[known] = s
+			b.queue[known].step = s
 		} else if len(b.queue) < maxPage {
-			b.queue = append(b.queue, s)
+			b.queue = append(b.queue, &blockedKey{step: s})
 		}
 	}
 }
 
-// nextBlocked returns the key that the next page should wait for, or nil. It passes over those that have moved on.
-func (f *keyFirer) nextBlocked(ctx context.Context) (*keyStep, error) {
-	b := &f.blocked
-	for len(b.queue) > 0 && !time.Now().Before(b.waitAt) {
-		s := b.queue[0]
-		b.queue = b.queue[1:]
-		row, err := KeysOf(f.store).Row(ctx, f.name, s.row.Key)
+// first returns the key with the fewest failures among those that aren't pausing, or nil.
+func (b *blockedKeys) first() (first *blockedKey) {
+	for _, k := range b.queue {
+		isPausing := time.Now().Before(k.waitAt)
+		if !isPausing && (first == nil || k.failures < first.failures) {
+			first = k
+		}
+	}
+	return first
+}
+
+func (b *blockedKeys) remove(k *blockedKey) {
+	b.queue = slices.DeleteFunc(b.queue, func(queued *blockedKey) bool { return queued == k })
+}
+
+// endWait takes the steps of the page that has waited for k.
+func (b *blockedKeys) endWait(k *blockedKey, steps []*keyStep) {
+	hasFired := slices.ContainsFunc(steps, func(s *keyStep) bool { return s.row.Key == k.step.row.Key && s.hasFired() })
+	if hasFired {
+		b.remove(k)
+		return
+	}
+	k.waitAt = time.Now().Add(min(time.Second<<min(k.failures, 6), maxWaitPause))
+	k.failures++
+}
+
+// nextBlocked returns the key that the next page should wait for, or nil. It drops those that have moved on.
+func (f *keyFirer) nextBlocked(ctx context.Context) (*blockedKey, error) {
+	for f.blocked.budget.allowsWait() {
+		k := f.blocked.first()
+		if k == nil {
+			break
+		}
+		row, err := KeysOf(f.store).Row(ctx, f.name, k.step.row.Key)
 		if err != nil {
 			return nil, err
 		}
-		if row.Next.Equal(s.row.Next) {
-			f.calls.restore(s) // a new call could outlast the page, and lose it the lock
-			return s, nil
+		if row.Next.Equal(k.step.row.Next) {
+			f.calls.restore(k.step) // a new call could outlast the page, and lose it the lock
+			return k, nil
 		}
+		f.blocked.remove(k)
 	}
 	return nil, nil
 }
 
-// awaitBlocked ignores an error of the wait, because firing the event meets the same cause, and records it for the key.
+// errWaitFailed ends a page, whose transaction may be unusable. It isn't reported, because the key's next try meets the
+// same cause, and records that in its row.
+var errWaitFailed = errors.New("the wait for an ordered key has failed")
+
 func (p *keyPage) awaitBlocked(ctx context.Context, in store.Store) error {
 	if p.waitsFor == nil {
 		return nil
@@ -66,15 +120,15 @@ func (p *keyPage) awaitBlocked(ctx context.Context, in store.Store) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, fireTimeout)
 	defer cancel()
-	defer panics.Catch(new(error))
-	_ = port.Of(in).LockKeys(ctx, func(each func(any) error) error { return each(p.waitsFor.event) })
-	return nil
-}
-
-// endWait keeps a transaction that stays open from using up all of the relay's time.
-func (b *blockedKeys) endWait(p *keyPage) {
-	hasWorked := func(s *keyStep) bool { return s.row.Key == p.waitsFor.row.Key && s.hasFired() }
-	if p.waitsFor != nil && !slices.ContainsFunc(p.steps, hasWorked) {
-		b.waitAt = time.Now().Add(lockWait)
+	began := time.Now()
+	// Outside a savepoint, the call would bring its own settings, and PostgreSQL would wait without a limit.
+	err := in.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) (err error) {
+		defer panics.Catch(&err)
+		return port.Of(in).LockKeys(ctx, func(each func(any) error) error { return each(p.waitsFor.step.event) })
+	})
+	p.blocked.budget.spend(time.Since(began))
+	if err != nil {
+		return errWaitFailed
 	}
+	return nil
 }

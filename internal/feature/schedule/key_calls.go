@@ -13,7 +13,7 @@ import (
 )
 
 // keyCalls calls the function of a schedule with keys. The function may take 10 seconds, but its page holds locks and the
-// other keys are waiting. So there are a few places for calls, and a call only keeps its place for a short head start. If
+// other keys are waiting. So only a few calls run at a time, but a call stops counting after a short head start. If
 // it outlasts its page, it continues on its own, and its row is put off so that other relays leave it alone. Once it has
 // ended, the next page locks that row by its key. A key gets no further call until the last one has returned.
 type keyCalls struct {

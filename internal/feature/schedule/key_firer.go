@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -30,8 +31,8 @@ type keyFirer struct {
 	name  string
 	store store.Store
 	log   *slog.Logger
-	// callFirst makes a page call the function before its transaction, and is how long it then waits for a call.
-	// Otherwise the calls follow the locks, so that the relays of a fleet don't all build the same events.
+	// callFirst is the head start of the calls that a page makes before its transaction. It is usually zero: then the calls
+	// follow the locks, so that the relays of a fleet don't all build the same events.
 	callFirst time.Duration
 	inTest    bool
 
@@ -61,6 +62,7 @@ func newKeyFirer(st store.Store, log *slog.Logger, declared keyed.Schedule) *key
 		receivers: newEntry(st, log, waybill.Schedule{Name: declared.Name}),
 	}
 	f.skips.log = f.log
+	f.blocked.budget = new(waitBudget)
 	if port.Of(st).HasOneWriter() { // the function may need the connection, and must not block all writers
 		f.calls = newKeyCalls(declared, callsBeforePage)
 		f.callFirst = f.calls.headStart()
@@ -87,7 +89,7 @@ func (f *keyFirer) poll(ctx context.Context) (wait time.Duration, err error) {
 	if err != nil {
 		return wait, err
 	}
-	if running > 0 {
+	if running > 0 || f.blocked.first() != nil {
 		wait = collectEvery
 	}
 	if state.first.After(state.now) {
@@ -136,7 +138,12 @@ func (f *keyFirer) firePage(ctx context.Context, p *keyPage) (found bool, err er
 	began := time.Now()
 	err = p.run(ctx)
 	f.breaker = keyFailure{}
-	f.blocked.endWait(p)
+	if p.waitsFor != nil {
+		f.blocked.endWait(p.waitsFor, p.steps)
+	}
+	if errors.Is(err, errWaitFailed) {
+		return true, nil
+	}
 	if p.broke != nil && ctx.Err() == nil {
 		f.isolateBreaker(p)
 		clock.Sleep(ctx, relayed.WritersPause)

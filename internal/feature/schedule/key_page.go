@@ -28,7 +28,7 @@ const (
 type keyPage struct {
 	*keyFirer
 	dueState
-	waitsFor *keyStep // a blocked key, or nil
+	waitsFor *blockedKey // usually nil
 
 	named []string // keys to lock although their rows have been put off
 	limit int      // of the other rows
@@ -44,7 +44,9 @@ func (p *keyPage) run(ctx context.Context) error {
 	if err == nil {
 		err = p.callAndFire(ctx)
 	}
-	if p.broke != nil { // smaller pages will try the same rows
+	if errors.Is(err, errWaitFailed) { // the next page collects the other results
+		p.calls.endPage([]string{p.waitsFor.step.row.Key})
+	} else if p.broke != nil { // smaller pages will try the same rows
 		p.calls.keepResults(p.steps)
 	} else {
 		p.calls.endPage(p.named)

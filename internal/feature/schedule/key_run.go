@@ -34,16 +34,22 @@ func (r *keyRunner) run(ctx context.Context) {
 	defer r.errors.Clear()
 	defer r.behind.Clear()
 	var firers []*keyFirer
+	var budget waitBudget
 	for ctx.Err() == nil {
 		for _, declared := range keyed.Schedules(r.store.Info().Registry)[len(firers):] {
-			firers = append(firers, newKeyFirer(r.store, r.log, declared))
+			f := newKeyFirer(r.store, r.log, declared)
+			f.blocked.budget = &budget
+			firers = append(firers, f)
 		}
 		wake := time.Now().Add(pollEvery)
 		for _, f := range firers {
 			r.pollIfDue(ctx, f)
 			wake = clock.EarliestSet(wake, f.pollAt)
 		}
-		clock.Sleep(ctx, time.Until(wake))
+		if time.Now().Before(wake) {
+			budget.refill()
+			clock.Sleep(ctx, time.Until(wake))
+		}
 	}
 	for _, f := range firers {
 		f.skips.logNow()

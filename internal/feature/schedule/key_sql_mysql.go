@@ -29,7 +29,7 @@ SELECT ` + mysqlKey + keyColumns + `, @now FROM` + mysqlKeyTable + mysqlOneKey +
 	change: `
 UPDATE` + mysqlKeyTable + `
    SET spec = @spec, changed_at = @changed_at, next_at = @next_at, try_at = @next_at, error = NULL` + mysqlOneKey,
-	delete: []string{mysqlLockKey + `DELETE waybill_schedule_key FROM` + mysqlKeyTable + mysqlOneKey},
+	delete: mysqlLockKey + `DELETE waybill_schedule_key FROM` + mysqlKeyTable + mysqlOneKey,
 
 	dueState: `SELECT @now, (SELECT try_at` + mysqlByTry + ` ORDER BY try_at LIMIT 1), EXISTS (SELECT 1` + mysqlRefused + `)`,
 	refused:  `SELECT ` + mysqlKey + mysqlRefused + ` LIMIT @limit`,

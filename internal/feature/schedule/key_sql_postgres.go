@@ -28,12 +28,12 @@ INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, 
     ON CONFLICT (schedule, key) DO UPDATE
    SET spec = excluded.spec, changed_at = @changed_at::timestamptz, next_at = @next_at::timestamptz,
        try_at = @next_at::timestamptz, error = NULL`,
-	// A DELETE overlooks a row that its snapshot doesn't have. The INSERT waits for a Set that is creating the key, and gets
-	// a serialization failure if one has done so since the snapshot.
-	delete: []string{`
+	delete: `
+WITH deleted AS (DELETE` + postgresKeys + ` AND key = @key::text RETURNING key)
+SELECT true WHERE NOT EXISTS (SELECT FROM deleted) AND current_setting('transaction_isolation') NOT LIKE 'read %'`,
+	createEmpty: `
 INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, @key::text, '')
-    ON CONFLICT (schedule, key) DO NOTHING`, `
-DELETE` + postgresKeys + ` AND key = @key::text`},
+    ON CONFLICT (schedule, key) DO NOTHING`,
 
 	dueState: `
 SELECT now(), (SELECT try_at` + postgresKeys + ` AND try_at IS NOT NULL ORDER BY try_at LIMIT 1),

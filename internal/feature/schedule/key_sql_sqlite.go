@@ -20,7 +20,7 @@ RETURNING key` + keyColumns + `, @now`,
 	change: `
 UPDATE waybill_schedule_key SET spec = @spec, changed_at = @changed_at, next_at = @next_at, try_at = @next_at, error = NULL
  WHERE schedule = @schedule AND key = @key`,
-	delete: []string{`DELETE` + sqliteKeys + ` AND key = @key`},
+	delete: `DELETE` + sqliteKeys + ` AND key = @key`,
 
 	dueState: `SELECT @now, (SELECT try_at` + sqliteByTry + ` ORDER BY try_at LIMIT 1), EXISTS (SELECT 1` + sqliteRefused + `)`,
 	refused:  `SELECT key` + sqliteRefused + ` LIMIT @limit`,

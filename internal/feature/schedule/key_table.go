@@ -50,7 +50,10 @@ type keyStatements struct {
 	// unless the row already has the spec.
 	lockChanged string
 	change      string
-	delete      []string // in this order
+	delete      string
+	// createEmpty is for PostgreSQL, whose DELETE overlooks a row that is newer than the transaction's snapshot. There,
+	// delete returns a row if that can have happened, and createEmpty then gets a serialization failure.
+	createEmpty string `sql:"optional"`
 
 	dueState string
 	// refused only reads keys that became due in the last two minutes, so that a poll doesn't grow with the failing keys.
@@ -103,11 +106,17 @@ func (t KeyTable) Row(ctx context.Context, name, key string) (row KeyRow, err er
 }
 
 func (t KeyTable) delete(ctx context.Context, name, key string) error {
-	var statements []sqldb.Statement
-	for _, text := range t.sql().delete {
-		statements = append(statements, sqldb.Exec(text, named.Args{"schedule": name, "key": key}))
+	args := named.Args{"schedule": name, "key": key}
+	remove := sqldb.Exec(t.sql().delete, args)
+	if t.sql().createEmpty == "" {
+		return t.db.Write(ctx, remove)
 	}
-	return t.db.Write(ctx, statements...)
+	var mayHaveOverlooked []bool
+	err := t.db.Write(ctx, sqldb.Collect(&mayHaveOverlooked, scan.One[bool], remove))
+	if err != nil || len(mayHaveOverlooked) == 0 {
+		return err
+	}
+	return t.db.Write(ctx, sqldb.Exec(t.sql().createEmpty, args), remove)
 }
 
 // oldRefusal begins the error with which a relay of 0.13.0 puts off a key whose expression or zone it doesn't know. A newer

@@ -123,7 +123,7 @@ func TestKeysFireOnceThroughKillsAndEdits(t *testing.T) {
 				return err
 			}))
 
-			old := b.startCommand(exec.Command(oldRelay, "run", "--lane", "idle"))
+			old := b.startCommand(exec.Command(oldRelay))
 			var running [3]*process.Process
 			kills := 0
 			replaceKilled := func() {

@@ -3,11 +3,14 @@ package main
 
 import (
 	"context"
+	"log"
 	"os"
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/cli"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/relay"
 )
 
 type posting struct {
@@ -26,5 +29,14 @@ func main() {
 	waybill.EveryKey(reg, "report", func(key string, at time.Time) (posting, error) {
 		return posting{Account: key, N: int(at.Unix() / 60)}, nil
 	})
-	os.Exit(cli.Main(reg))
+	ctx := context.Background()
+	st, _, err := wire.OpenStore(ctx, wire.StoreOptions{URL: os.Getenv("WAYBILL_STORE"), Registry: reg, Conns: 5})
+	if err != nil {
+		log.Fatal(err)
+	}
+	r, err := relay.New(relay.Config{Store: st, Backend: local.New(), Lane: "idle"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(r.Run(ctx))
 }
