@@ -48,7 +48,7 @@ type Event struct {
 	Headers       map[string]string `dashboard:"hide"`
 	RecordedAt    time.Time         // by the database's clock
 	OccurredAt    time.Time         // as given in the Envelope, else RecordedAt
-	CorrelationID string            `dashboard:"show"` // defaults to that of its cause, or to the UID
+	CorrelationID string            `dashboard:"show"` // defaults to that of its cause, or to a UUID, usually the UID
 	CausationID   int64             // the event whose receiver fired this one, or 0
 }
 

@@ -29,7 +29,7 @@ or "bridge schedules keys" to list them.`,
 		Example: "  bridge schedules\n  bridge schedules --json | jq -r '.[] | select(.overdue_seconds) | .name'",
 	}, func(cmd *cobra.Command, st store.Store) error {
 		if cmd.Flags().Changed("key") {
-			return showScheduleKey(cmd, st, key)
+			return a.showScheduleKey(cmd, st, key)
 		}
 		schedules, err := ops.Schedules(cmd.Context(), st)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
@@ -25,7 +26,7 @@ func keyNotes(keys ops.ScheduleKeys) (notes []string) {
 	return notes
 }
 
-func showScheduleKey(cmd *cobra.Command, st store.Store, key string) error {
+func (a *app) showScheduleKey(cmd *cobra.Command, st store.Store, key string) error {
 	found, err := ops.FindScheduleKey(cmd.Context(), st, key)
 	if err != nil {
 		return err
@@ -36,6 +37,12 @@ func showScheduleKey(cmd *cobra.Command, st store.Store, key string) error {
 			return
 		}
 		printKeyTimes(out, found, "SCHEDULE", func(k ops.ScheduleKey) string { return k.Schedule })
+		for _, k := range found {
+			if k.LastCorrelationID != "" {
+				list := a.named("bridge list --correlation-id " + k.LastCorrelationID + command.SinceFlag(k.Last))
+				fmt.Fprintf(cmd.ErrOrStderr(), "\nTo see the last run of %s: %s\n", printable(k.Schedule), list)
+			}
+		}
 	})
 }
 
@@ -89,7 +96,9 @@ func printKeyTimes(out io.Writer, keys []ops.ScheduleKey, heading string, name f
 		if k.Paused {
 			notes = append(notes, "PAUSED")
 		}
-		if k.Overdue > 0 {
+		if k.Error != "" {
+			notes = append(notes, "FAILS")
+		} else if k.Overdue > 0 {
 			notes = append(notes, overdueBy(k.Overdue))
 		}
 		table.add(name(k), k.Spec, scheduleTime(k.Last), scheduleTime(k.Next), strings.Join(notes, "; "))

@@ -80,6 +80,7 @@ func TestKeysOfASchedule(t *testing.T) {
 			}
 			return waybill.Event{Name: "scan.due", Payload: []byte("{}")}, nil
 		})
+		reg.Add(waybill.Receiver{Key: "scan.run", Event: "scan.due", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		st := b.openSQLite(reg)
 		for _, key := range []string{"acme", odd} {
 			change := schedule.KeyChange{Schedule: "scan", Key: key, Spec: "@daily", Now: time.Now().Add(-time.Hour)}
@@ -109,6 +110,8 @@ func TestKeysOfASchedule(t *testing.T) {
 				t.Errorf("%q:\n%s\nwant %s", args, got, pattern)
 			}
 		}
+		_, advised, _ := strings.Cut(b.run("schedules", "--key", "acme").err, "To see the last run of scan: bridge ")
+		b.prints("scan.run", strings.Fields(advised)...)
 	})
 }
 

@@ -43,6 +43,8 @@ type ScheduleKey struct {
 	Overdue  float64   `json:"overdue_seconds,omitempty"` // since Next, from 30 seconds on
 	Error    string    `json:"error,omitempty"`           // why Next has not fired
 	Paused   bool      `json:"paused,omitempty"`          // with its whole schedule
+	// LastCorrelationID finds the event for Last, unless the program has given it another one, or 0.13.0 has fired it.
+	LastCorrelationID string `json:"last_correlation_id,omitempty"`
 }
 
 // FindScheduleKey returns a key's times in each schedule that has it.
@@ -79,7 +81,11 @@ func scheduleKeyOf(name string, row schedule.KeyRow, paused bool, now time.Time)
 	key := ScheduleKey{
 		Schedule: name, Key: row.Key, Spec: row.Spec, Last: row.FiredFor, Next: row.Next, Error: row.Error, Paused: paused,
 	}
-	if late := now.Sub(row.Next); !paused && !row.Next.IsZero() && late >= read.RestartTime {
+	if !row.FiredFor.IsZero() {
+		key.LastCorrelationID = schedule.RunID(name, row.Key, row.FiredFor)
+	}
+	late := now.Sub(row.Next)
+	if !paused && !row.Next.IsZero() && late >= read.RestartTime {
 		key.Overdue = late.Seconds()
 	}
 	return key

@@ -1663,6 +1663,9 @@ components:
                   description: the latest time that has fired
                   type: string
                   format: date-time
+              last_correlation_id:
+                  description: LastCorrelationID finds the event for Last, unless the program has given it another one, or 0.13.0 has fired it.
+                  type: string
               next:
                   description: the first time that has not fired
                   type: string

@@ -72,8 +72,8 @@ func TestTheListOfKeys(t *testing.T) {
 				found++
 			}
 		}
-		if found != 2*5 {
-			t.Errorf("%d links lead to a run, want two for each of 5 keys", found)
+		if found != 5 {
+			t.Errorf("%d keys lead to their last run, want 5", found)
 		}
 
 		b.shows(b.get("rita", "api/"+all), 200, `"key":"007"`, `"next":"broken/44?`)

@@ -16,7 +16,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -87,7 +86,6 @@ var functions = template.FuncMap{
 
 	// For lists and for a delivery's page.
 	"word":         searchWord,
-	"runID":        schedule.RunID,
 	"receiverName": ops.ReceiverName,
 	"ofOutbox":     stored.OfOutbox,
 	"queue":        stored.AsynqQueue,
