@@ -2,7 +2,6 @@ package asynq
 
 import (
 	"errors"
-	"sync"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
@@ -30,7 +29,7 @@ import (
 //   - Tasks within the same second, and plain tasks after RunTask, can have another place in a list.
 //   - Beyond the first 500 tasks of a list, a page can follow the order that the list had a second earlier, or a few
 //     seconds if the list is very long. The tasks themselves are always current. So is the order on a last page that isn't
-//     full, and after you have read one of the first pages or changed a task through this Inspector.
+//     full, and after you have read one of the first pages. Changes made through this Inspector always show at once.
 //   - GetQueueInfo looks at the first 1,000 tasks of each state in Redis, or at 10,000 if recorded tasks have copies
 //     there, and further while it finds copies that were left behind, as after a large cancel. For the rest it relies
 //     on the rows, so it counts a copy without a row as a plain task, and one plain task too few for each missing copy.
@@ -49,7 +48,7 @@ type Inspector struct {
 	plain   *asynq.Inspector // not embedded, because a method that Asynq adds would ignore recorded tasks
 	earlier *unlabelled
 
-	readAhead *sync.Map // a *listStart for each taskrows.Selection whose later pages are being read
+	readAhead *readAhead
 }
 
 const (
@@ -74,7 +73,7 @@ func NewInspector(st store.Store, redis asynq.RedisConnOpt) (*Inspector, error) 
 	}
 	return &Inspector{
 		port: storePort, rows: rows, redis: connection,
-		plain: asynq.NewInspectorFromRedisClient(connection.client), earlier: newUnlabelled(), readAhead: new(sync.Map),
+		plain: asynq.NewInspectorFromRedisClient(connection.client), earlier: newUnlabelled(), readAhead: new(readAhead),
 	}, nil
 }
 

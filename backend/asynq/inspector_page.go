@@ -13,21 +13,17 @@ import (
 
 // A page is a range of two merged lists, one in the store and one in Redis, and the second has copies to skip. So the
 // only way to find a page is to read the ids of all earlier ones, and a program that reads every page would take
-// quadratic time. To avoid that, a later page reads the ids far ahead, and keeps them briefly for the pages after it.
+// quadratic time. To avoid that, a later page reads the ids ahead, and keeps them briefly for the pages after it.
+// That is wasted if they expire or the list changes first, so it begins with two pages, and then adds only as many ids
+// as the last reading has saved.
+//
 // The first pages are always read anew and discard those ids, so a program never sees an order from before it began.
 // The last page is read anew too, because that is where new tasks appear.
 const (
 	firstPages    = 500 // in tasks
-	minReadAhead  = 10_000
+	farAhead      = 10_000
 	readAheadTime = time.Second
 )
-
-// listStart is the start of a list, in the order that it had when it was read.
-type listStart struct{ entries []layout.Entry }
-
-func (l *listStart) between(start, end int) []layout.Entry {
-	return l.entries[min(start, len(l.entries)):min(end, len(l.entries))]
-}
 
 // page applies Asynq's options. As in Asynq, size 0 selects all tasks, and page 0 selects the last ones.
 func (i *Inspector) page(
@@ -52,29 +48,33 @@ func (i *Inspector) page(
 func (i *Inspector) between(
 	ctx context.Context, queue string, state taskrows.State, start, end int,
 ) ([]*asynq.TaskInfo, error) {
-	key, isLater := selection(queue, state), start >= firstPages
-	value, _ := i.readAhead.Load(key)
-	if kept, ok := value.(*listStart); ok && isLater && end <= len(kept.entries) {
-		// If a task has left the state, the page would be short, and a program would take it for the last one.
-		entries := kept.between(start, end)
-		if tasks, err := i.describeAll(ctx, queue, state, entries); err != nil || len(tasks) == len(entries) {
+	key := selection(queue, state)
+	if start < firstPages {
+		i.readAhead.discard(key)
+	}
+	if entries, found := i.readAhead.page(key, start, end); found {
+		tasks, err := i.describeAll(ctx, queue, state, entries)
+		// If a task has left the state, the page is short, and a program would take it for the last one.
+		isFull := len(tasks) == len(entries)
+		if err != nil || isFull {
 			return tasks, err
 		}
 	}
-	i.readAhead.Delete(key)
-	n, began := end, time.Now()
-	if isLater {
-		n = 2*end + minReadAhead
+	saved := i.readAhead.discard(key)
+	ahead := 0
+	if start >= firstPages {
+		twoPages := 2 * (end - start) // enough for the next page, even if the program deletes all of this one
+		ahead = min(twoPages+saved, end+farAhead)
 	}
-	entries, err := i.first(ctx, queue, state, n)
+	began := time.Now()
+	entries, err := i.first(ctx, queue, state, end+ahead)
 	if err != nil {
 		return nil, err
 	}
-	list := &listStart{entries: entries}
 	if len(entries) > end {
-		i.readAhead.Store(key, list)
 		// A long list is kept for longer, so that most of the time is left for its pages.
-		time.AfterFunc(max(readAheadTime, 4*time.Since(began)), func() { i.readAhead.CompareAndDelete(key, list) })
+		i.readAhead.keep(key, entries, max(readAheadTime, 4*time.Since(began)))
+		entries = entries[:end]
 	}
-	return i.describeAll(ctx, queue, state, list.between(start, end))
+	return i.describeAll(ctx, queue, state, entries[min(start, len(entries)):])
 }

@@ -144,7 +144,7 @@ func (i *Inspector) listedAmong(
 
 // DeleteQueue deletes an empty queue. With force it also deletes its tasks, unless one is active.
 func (i *Inspector) DeleteQueue(queue string, force bool) error {
-	defer i.readAhead.Clear()
+	defer i.readAhead.clear()
 	ctx := context.Background()
 	if err := i.announce(queue); err != nil {
 		return err

@@ -176,7 +176,6 @@ func (i *Inspector) move(queue, id string, to taskrows.State) error {
 func (i *Inspector) moveIn(
 	ctx context.Context, rows taskrows.Store, queue, id string, to taskrows.State,
 ) (*recordedTask, error) {
-	defer i.readAhead.Clear()
 	for range changeTries {
 		t, err := i.locate(ctx, rows, queue, id)
 		switch {
@@ -189,9 +188,11 @@ func (i *Inspector) moveIn(
 		case to == taskrows.Archived && t.keepsItsPlace():
 			return nil, prefixed(t.wouldBeOvertaken())
 		case t.state == taskrows.Completed && to == taskrows.Deleted:
+			defer i.readAhead.clear()
 			return nil, prefixed(i.removeCopies(ctx, queue, t))
 		}
 		moved, err := rows.Move(ctx, selection(queue, t.state), []int64{t.row.ID}, to)
+		i.readAhead.clear()
 		if err != nil {
 			return nil, prefixed(err)
 		}
@@ -206,13 +207,19 @@ func (i *Inspector) moveIn(
 }
 
 func (i *Inspector) movePlain(queue, id string, to taskrows.State) error {
+	move := i.plain.DeleteTask
 	switch to {
 	case taskrows.Pending:
-		return i.plain.RunTask(queue, id)
+		move = i.plain.RunTask
 	case taskrows.Archived:
-		return i.plain.ArchiveTask(queue, id)
+		move = i.plain.ArchiveTask
 	}
-	return i.plain.DeleteTask(queue, id)
+	if err := move(queue, id); err != nil {
+		i.readAhead.clear()
+		return err
+	}
+	i.readAhead.movePlain(queue, id, to)
+	return nil
 }
 
 // wrongState is an error with Asynq's text. Programs compare the text, because Asynq exports no value.
