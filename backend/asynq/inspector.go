@@ -37,6 +37,9 @@ import (
 //     Processed can be higher by one for each retry. ProcessedTotal leaves those copies out.
 //   - An archived task has no copy in Asynq's archive if Redis was down, the archive was full, or the task
 //     was just being sent or fetched. Its TaskID and Unique are reserved only while that copy exists.
+//   - Once the row of a completed task has been pruned, you can still read and delete the task, but not run or archive
+//     it. It then has the longer Timeout of its copy, and no Deadline. If two stores share a queue, the Inspector can
+//     take the other store's completed tasks for pruned ones, so DeleteAllCompletedTasks can delete those too.
 //   - A completed task that is run again reserves its Unique key again, for the rest of the TTL.
 //   - Tasks that release 0.2.0 recorded are not in the index of ids. For an unknown id, the Inspector reads
 //     all owed and archived rows, at most once a minute. While that release still runs, a task from a long

@@ -97,19 +97,24 @@ func (i *Inspector) describeAll(
 	}
 	var ids []string
 	for _, e := range entries {
-		if e.Plain() {
+		isPruned := state == taskrows.Completed && recorded[e.Delivery] == nil
+		if e.Plain() || isPruned {
 			ids = append(ids, e.ID)
 		}
 	}
-	plain, err := i.redis.queue(queue).Tasks(ctx, taskStates[state], ids)
+	inRedis, err := i.redis.queue(queue).Tasks(ctx, taskStates[state], ids)
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
-		if info := recorded[e.Delivery]; info != nil {
-			tasks = append(tasks, info)
-		} else if e.Plain() && plain[e.ID] != nil {
-			tasks = append(tasks, plain[e.ID])
+		switch {
+		case recorded[e.Delivery] != nil:
+			tasks = append(tasks, recorded[e.Delivery])
+		case inRedis[e.ID] == nil:
+		case e.Plain():
+			tasks = append(tasks, inRedis[e.ID])
+		default:
+			tasks = append(tasks, withoutClaim(inRedis[e.ID]))
 		}
 	}
 	return tasks, nil
@@ -155,10 +160,16 @@ func (i *Inspector) completedAmong(ctx context.Context, queue string, n int) (li
 		return nil, 0, err
 	}
 	events, err := taskrows.Succeeded(ctx, i.port.Tables(), stored.AsynqOutbox(queue), deliveriesOf(entries))
+	if err != nil {
+		return nil, 0, err
+	}
+	others := slices.DeleteFunc(slices.Clone(entries), func(e layout.Entry) bool { return events[e.Delivery] != "" })
+	pruned, err := prunedAmong(ctx, i.rows, others)
 	return slices.DeleteFunc(entries, func(e layout.Entry) bool {
 		event, succeeded := events[e.Delivery]
 		isOwnCopy := succeeded && (e.Event == "" || e.Event == event)
-		return e.State != layout.Completed || !(e.Plain() || isOwnCopy)
+		isTask := e.Plain() || isOwnCopy || pruned[e.Delivery]
+		return e.State != layout.Completed || !isTask
 	}), len(entries), err
 }
 

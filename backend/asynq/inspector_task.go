@@ -21,6 +21,13 @@ import (
 func (i *Inspector) GetTaskInfo(queue, id string) (*asynq.TaskInfo, error) {
 	ctx := context.Background()
 	t, err := i.locate(ctx, i.rows, queue, id)
+	if errors.Is(err, errPruned) {
+		info, err := i.plain.GetTaskInfo(queue, id)
+		if err != nil {
+			return nil, err
+		}
+		return withoutClaim(info), nil
+	}
 	if err != nil {
 		return nil, prefixed(err)
 	}
@@ -84,7 +91,8 @@ func (i *Inspector) UpdateTaskPayload(queue, id string, payload []byte) error {
 	return prefixed(err)
 }
 
-// locate returns a recorded task, or nil if Asynq's Inspector has the answer.
+// locate returns a recorded task, or nil if Asynq's Inspector has the answer. It returns errPruned if only a completed
+// copy is left.
 //
 // An id can be used again, so the store and Redis can each have another task with it. The first of these
 // counts: an owed or archived row, a plain task in Redis, the row of a copy in Redis, a row of an earlier
@@ -117,6 +125,13 @@ func (i *Inspector) locate(ctx context.Context, rows taskrows.Store, queue, id s
 	}
 	if errRedis != nil {
 		return nil, errRedis
+	}
+	pruned, err := prunedAmong(ctx, rows, entries)
+	if err != nil {
+		return nil, err
+	}
+	if len(pruned) > 0 {
+		return nil, errPruned
 	}
 	if err := i.requireQueue(ctx, rows, queue); err != nil {
 		return nil, err
@@ -179,6 +194,8 @@ func (i *Inspector) moveIn(
 	for range changeTries {
 		t, err := i.locate(ctx, rows, queue, id)
 		switch {
+		case errors.Is(err, errPruned) && to == taskrows.Deleted:
+			return nil, i.movePlain(queue, id, to)
 		case err != nil:
 			return nil, prefixed(err)
 		case t == nil:
