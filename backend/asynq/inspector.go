@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"errors"
+	"time"
 
 	"github.com/hibiken/asynq"
 	"github.com/redis/go-redis/v9"
@@ -163,7 +164,15 @@ func (i *Inspector) UnpauseQueue(queue string) error {
 
 // History returns how many tasks the servers processed on each of the last n days.
 func (i *Inspector) History(queue string, n int) ([]*asynq.DailyStats, error) {
-	if err := i.announce(queue); err != nil {
+	err := i.announce(queue)
+	if errors.Is(err, errUnlisted) && n > 0 {
+		days := make([]*asynq.DailyStats, n)
+		for ago := range days {
+			days[ago] = &asynq.DailyStats{Queue: queue, Date: time.Now().UTC().AddDate(0, 0, -ago)}
+		}
+		return days, nil
+	}
+	if err != nil {
 		return nil, err
 	}
 	return i.plain.History(queue, n)

@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -50,7 +51,7 @@ func (i *Inspector) list(queue string, state taskrows.State, opts []asynq.ListOp
 		return i.plain.ListPendingTasks(queue) // for its error
 	}
 	ctx := context.Background()
-	if err := i.requireQueue(ctx, i.rows, queue); err != nil {
+	if err := i.requireQueue(ctx, i.rows, queue); err != nil && !errors.Is(err, errUnlisted) {
 		return nil, prefixed(err)
 	}
 	tasks, err := i.page(ctx, queue, state, opts)

@@ -45,10 +45,7 @@ func (i *Inspector) Queues() ([]string, error) {
 // processed and failed tasks come from Redis.
 func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 	ctx := context.Background()
-	if err := i.announce(queue); err != nil {
-		return nil, err
-	}
-	info, err := i.plain.GetQueueInfo(queue)
+	info, err := i.infoInRedis(ctx, queue)
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +81,19 @@ func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 		info.Latency = max(0, info.Timestamp.Sub(oldest))
 	}
 	return info, nil
+}
+
+// infoInRedis returns Asynq's own statistics of a queue.
+func (i *Inspector) infoInRedis(ctx context.Context, queue string) (*asynq.QueueInfo, error) {
+	err := i.announce(queue)
+	if errors.Is(err, errUnlisted) {
+		pausedSince, err := i.redis.queue(queue).PausedSince(ctx)
+		return &asynq.QueueInfo{Queue: queue, Paused: !pausedSince.IsZero(), Timestamp: time.Now()}, prefixed(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return i.plain.GetQueueInfo(queue)
 }
 
 // How many tasks of a state GetQueueInfo looks at in Redis, at first
@@ -178,6 +188,10 @@ func (i *Inspector) removeDeleted(ctx context.Context, queue string, state taskr
 	return i.removeCopiesIn(ctx, queue, taskrows.Deleted, deliveriesOf(entries))
 }
 
+// errUnlisted means that a queue only exists in the store, and couldn't be added to Redis, usually because the user is
+// read-only. Calls that only read go on without that.
+var errUnlisted = errors.New("add the queue to Redis")
+
 // requireQueue returns asynq.ErrQueueNotFound for an unknown queue. It adds a queue with recorded
 // tasks to Redis, as Asynq's client would have done.
 func (i *Inspector) requireQueue(ctx context.Context, rows taskrows.Store, queue string) error {
@@ -189,9 +203,13 @@ func (i *Inspector) requireQueue(ctx context.Context, rows taskrows.Store, queue
 		if err != nil {
 			return err
 		}
-		if len(found) > 0 {
-			return i.redis.queue(queue).Announce(ctx)
+		if len(found) == 0 {
+			continue
 		}
+		if err := i.redis.queue(queue).Announce(ctx); err != nil {
+			return fmt.Errorf("%w: %w", errUnlisted, err)
+		}
+		return nil
 	}
 	return asynq.ErrQueueNotFound
 }

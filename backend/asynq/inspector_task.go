@@ -133,7 +133,7 @@ func (i *Inspector) locate(ctx context.Context, rows taskrows.Store, queue, id s
 	if len(pruned) > 0 {
 		return nil, errPruned
 	}
-	if err := i.requireQueue(ctx, rows, queue); err != nil {
+	if err := i.requireQueue(ctx, rows, queue); err != nil && !errors.Is(err, errUnlisted) {
 		return nil, err
 	}
 	return nil, asynq.ErrTaskNotFound
