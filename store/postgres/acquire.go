@@ -16,10 +16,13 @@ import (
 // statements on that connection.
 func (o *operations) acquire(ctx context.Context) (conn *pgxpool.Conn, on *operations, err error) {
 	on = o.needingPool(false)
-	if o.needsPool {
-		on.onSpare = false
+	on.onSpare = false
+	switch {
+	case o.needsPool:
 		conn, err = o.pool.Acquire(ctx)
-	} else {
+	case o.slow:
+		conn, err = spare.AcquireForSlowSearch(ctx, o.pool)
+	default:
 		conn, on.onSpare, err = spare.Acquire(ctx, o.pool)
 	}
 	return conn, on, err
@@ -34,10 +37,16 @@ func (o *operations) acquireForTx(ctx context.Context) (*pgxpool.Conn, error) {
 }
 
 // needingPool returns the store for a call that must not get a spare connection, if needed is true. That applies to the
-// program's own transactions and to long searches, because Waybill's steps would wait behind them.
+// program's own transactions, because Waybill's steps would wait behind them.
 func (o *operations) needingPool(needed bool) *operations {
 	changed := *o
 	changed.needsPool = needed
+	return &changed
+}
+
+func (o *operations) asSlowSearch() *operations {
+	changed := *o
+	changed.slow = true
 	return &changed
 }
 
@@ -82,7 +91,7 @@ func (o *operations) sendAlone(ctx context.Context, statements []statement) erro
 		switch {
 		case on.onSpare && sqlState(err) == lockNotAvailable: // it waits again behind the other calls
 		case on.onSpare && sqlState(err) == cancelled: // by searchLimitSQL
-			o = o.needingPool(true)
+			o = o.asSlowSearch()
 		case isConflict(err) && try < maxTries:
 			try++
 		default:

@@ -92,7 +92,7 @@ func TestOnlyASearchLeavesTheSpareConnectionIfItIsSlow(t *testing.T) {
 	s := b.open(pool).operations.withTimeout(5 * time.Minute)
 	free := services.FillPool(t, pool)
 	slow := make(chan error, 1)
-	go func() { // it is quick only on a connection of the pool
+	go func() { // it is quick only on a connection without the limits of the first spare one
 		slow <- s.searching().send(t.Context(), exec("SELECT pg_sleep(CASE current_setting('lock_timeout') WHEN '0' THEN 0 ELSE 3600 END)"))
 	}()
 	b.until("the search has the spare connection", func() bool { return !s.PoolFullSince().IsZero() })
@@ -106,5 +106,21 @@ func TestOnlyASearchLeavesTheSpareConnectionIfItIsSlow(t *testing.T) {
 	free()
 	if err := <-slow; err != nil {
 		t.Errorf("the search: %v", err)
+	}
+}
+
+// A count of a large backlog is such a search, and alerts need it most when the pool is full.
+func TestSlowSearchEndsWhileThePoolIsFull(t *testing.T) {
+	t.Parallel()
+	bubble.WallClock(t)
+	b := setup(t, 1)
+	pool := newPoolOf(t, b.pool.Config())
+	s := b.open(pool).operations.withTimeout(5 * time.Minute)
+	services.FillPool(t, pool)
+	ended := make(chan error, 1)
+	go func() { ended <- s.searching().send(t.Context(), exec("SELECT pg_sleep(0.3)")) }()
+	b.until("the search has ended", func() bool { return len(ended) > 0 })
+	if err := <-ended; err != nil {
+		t.Error(err)
 	}
 }

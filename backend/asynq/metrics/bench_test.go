@@ -1,6 +1,7 @@
 package metrics_test
 
 import (
+	"flag"
 	"strings"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
-const waiting = 300_000
+var waiting = flag.Int("waiting", 300_000, "how many tasks the benchmarks put into the queue")
 
 // BenchmarkScrape reads a queue with 300,000 pending tasks, which should take less than a second. No vacuum runs before
 // it, as in a burst.
@@ -22,6 +23,14 @@ func BenchmarkScrape(b *testing.B) {
 	for _, kind := range stores.Kinds() {
 		b.Run(kind.Name, func(b *testing.B) { benchmarkScrape(b, kind, recordBacklog) })
 	}
+	b.Run("full pool", func(b *testing.B) {
+		db := stores.Postgres(b, shared)
+		kind := stores.Kind{New: func(testing.TB, ...stores.Options) *stores.Database { return db }}
+		benchmarkScrape(b, kind, func(b *testing.B, st stores.Store, redis services.RedisClient) {
+			recordBacklog(b, st, redis)
+			services.FillPool(b, db.Pool)
+		})
+	})
 	b.Run("plain", func(b *testing.B) { benchmarkScrape(b, stores.Kind{New: stores.SQLite}, enqueueBacklog) })
 }
 
@@ -41,8 +50,8 @@ func benchmarkScrape(b *testing.B, kind stores.Kind, fill func(*testing.B, store
 				size = family.Metric[0].GetGauge().GetValue()
 			}
 		}
-		if size != waiting {
-			b.Fatalf("the queue has %g tasks, want %d", size, waiting)
+		if size != float64(*waiting) {
+			b.Fatalf("the queue has %g tasks, want %d", size, *waiting)
 		}
 	}
 }
@@ -54,7 +63,7 @@ func recordBacklog(b *testing.B, st stores.Store, redis services.RedisClient) {
 	must(b, err)
 	defer outbox.Close()
 	events := make([]any, 1000)
-	for range waiting / len(events) {
+	for range *waiting / len(events) {
 		for i := range events {
 			events[i], err = outbox.Event(receipt)
 			must(b, err)
@@ -66,7 +75,7 @@ func recordBacklog(b *testing.B, st stores.Store, redis services.RedisClient) {
 
 func enqueueBacklog(b *testing.B, _ stores.Store, redis services.RedisClient) {
 	client := asynq.NewClientFromRedisClient(redis.Client)
-	for range waiting {
+	for range *waiting {
 		_, err := client.Enqueue(receipt)
 		must(b, err)
 	}

@@ -5,7 +5,8 @@
 // the same way as the work, because they would otherwise succeed while the work stands still.
 //
 // Waybill's own transactions, such as the one that fires a schedule, have a second spare connection. They can wait for a
-// lock or call a targets function, and the extensions of leases must not wait behind that.
+// lock or call a targets function, and the extensions of leases must not wait behind that. A third one is for
+// searches that are too slow for the first, such as the count of a large backlog that alerts depend on.
 //
 // All stores and queues on a pool share its spare connections. Each is a pool of size one with the configuration of the
 // application's pool, so it has the same hooks.
@@ -59,11 +60,19 @@ type spare struct {
 	fullSince time.Time // zero if the last call did not wait
 }
 
-// key names one of the two spare connections of an application's pool.
+// key names one of the spare connections of an application's pool.
 type key struct {
-	pool  *pgxpool.Pool
-	forTx bool
+	pool    *pgxpool.Pool
+	purpose purpose
 }
+
+type purpose int
+
+const (
+	forCalls purpose = iota
+	forTx
+	forSlowSearches
+)
 
 var (
 	mu     sync.Mutex // guards spares, and the last three fields of its values
@@ -72,12 +81,18 @@ var (
 
 // Acquire returns a connection of the pool, or else the spare one. It returns only the errors of the pool.
 func Acquire(ctx context.Context, pool *pgxpool.Pool) (conn *pgxpool.Conn, isSpare bool, err error) {
-	return acquire(ctx, key{pool: pool})
+	return acquire(ctx, key{pool, forCalls})
 }
 
 // AcquireForTx is Acquire with the spare connection for transactions, which needs no limits.
 func AcquireForTx(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
-	conn, _, err := acquire(ctx, key{pool: pool, forTx: true})
+	conn, _, err := acquire(ctx, key{pool, forTx})
+	return conn, err
+}
+
+// AcquireForSlowSearch is Acquire with the spare connection for slow searches, which needs no limits either.
+func AcquireForSlowSearch(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+	conn, _, err := acquire(ctx, key{pool, forSlowSearches})
 	return conn, err
 }
 
@@ -207,7 +222,7 @@ func (s *spare) removeIfUnused(k key) bool {
 func recordWait(pool *pgxpool.Pool, waited bool) {
 	mu.Lock()
 	defer mu.Unlock()
-	switch s := spares[key{pool: pool}]; {
+	switch s := spares[key{pool, forCalls}]; {
 	case s == nil:
 	case !waited:
 		s.fullSince = time.Time{}
@@ -220,7 +235,7 @@ func recordWait(pool *pgxpool.Pool, waited bool) {
 func FullSince(pool *pgxpool.Pool) time.Time {
 	mu.Lock()
 	defer mu.Unlock()
-	if s := spares[key{pool: pool}]; s != nil {
+	if s := spares[key{pool, forCalls}]; s != nil {
 		return s.fullSince
 	}
 	return time.Time{}
