@@ -48,6 +48,10 @@ func (o *Outbox) run(ctx context.Context) error {
 	context.AfterFunc(ctx, o.stopAccepting) // Run itself only ends after the running tasks
 	group.Go(func() error { return o.startServers(ctx, group, newSender(o.redis, o.store, others)) })
 	group.Go(func() error {
+		others.watch(ctx, func(queue string) bool { return o.serverOf(queue) != nil })
+		return nil
+	})
+	group.Go(func() error {
 		o.followPrunes(ctx)
 		return nil
 	})

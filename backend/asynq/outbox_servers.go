@@ -1,19 +1,24 @@
 package asynq
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hibiken/asynq"
 
+	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/store"
 )
 
 const (
 	serversEvery = 5 * time.Second
+	watchEvery   = 10 * time.Second // some providers of Redis charge for each command
 	// processesTimeout limits how long a locked table holds one of the program's connections.
 	processesTimeout = time.Second
 	// strangerFor is how long a server may be unknown. It is longer than the 10 s between two heartbeats.
@@ -32,7 +37,7 @@ type servers struct {
 	requests sync.WaitGroup
 
 	mu      sync.Mutex
-	asking  bool
+	asking  chan struct{}             // closed when the request ends; nil if there is none
 	asked   time.Time                 // when the last request ended
 	running map[string]*runningServer // by Asynq's id, which no later server has
 }
@@ -46,25 +51,87 @@ type runningServer struct {
 }
 
 // check returns an error if such a server serves the queue. It uses the last answer and asks in the
-// background, so that a locked table delays no task. A nil servers finds none.
+// background, so that a locked table delays no task. It only waits for a new answer if an old one would refuse the
+// task. A nil servers finds none.
 func (s *servers) check(queue string) error {
 	if s == nil {
 		return nil
 	}
+	if answered := s.refresh(); answered != nil && s.findStranger(queue) != nil {
+		<-answered
+	}
+	return s.findStranger(queue)
+}
+
+// refresh starts a request if the last answer is old. It returns nil if no request is under way.
+func (s *servers) refresh() (answered <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.asking && time.Since(s.asked) >= serversEvery {
-		s.asking = true
-		s.requests.Go(s.ask)
+	if s.asking == nil && time.Since(s.asked) >= serversEvery {
+		s.asking = make(chan struct{})
+		s.requests.Go(func() {
+			s.ask()
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			close(s.asking)
+			s.asking = nil
+		})
 	}
+	return s.asking
+}
+
+func (s *servers) findStranger(queue string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, server := range s.running {
-		fetches := server.info.Status == "active" && server.info.Queues[queue] > 0
-		if fetches && server.overdue && !server.lanes[laneOf(queue)] {
+		if fetches(server.info, queue) && server.overdue && !server.lanes[laneOf(queue)] {
 			return fmt.Errorf("the Asynq server %s has no Outbox.Handler for this store: if it is another program, "+
 				"give it its own queue; if not, add the handler and Outbox.Run", server.process())
 		}
 	}
 	return nil
+}
+
+func fetches(server *asynq.ServerInfo, queue string) bool {
+	return server.Status == "active" && server.Queues[queue] > 0
+}
+
+// watch protects the first tasks after a quiet time, because it takes several answers to tell whether a server has the
+// handler. It only asks the database while that is still open for a new server, so that an idle process costs one Redis
+// command each time.
+func (s *servers) watch(ctx context.Context, sendsTo func(queue string) bool) {
+	var decided []string
+	for clock.Sleep(ctx, watchEvery) {
+		keys, err := layout.ServerKeys(ctx, s.redis.client)
+		if err != nil || slices.Equal(keys, decided) {
+			continue
+		}
+		infos, err := asynq.NewInspectorFromRedisClient(s.redis.client).Servers()
+		if err != nil {
+			continue
+		}
+		if !slices.ContainsFunc(infos, func(info *asynq.ServerInfo) bool { return s.isUndecided(info, sendsTo) }) {
+			decided = keys
+		} else if answered := s.refresh(); answered != nil {
+			<-answered
+		}
+	}
+}
+
+// isUndecided reports whether a server of another process could still turn out to lack the handler.
+func (s *servers) isUndecided(info *asynq.ServerInfo, sendsTo func(queue string) bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	server := cmp.Or(s.running[info.ID], &runningServer{info: info})
+	if server.overdue || strings.HasPrefix(store.NewProcessID(""), server.process()+":") {
+		return false
+	}
+	for queue := range info.Queues {
+		if fetches(info, queue) && sendsTo(queue) && !server.lanes[laneOf(queue)] {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *servers) ask() {
@@ -75,7 +142,6 @@ func (s *servers) ask() {
 	processes, errStore := s.store.Processes(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asking = false
 	s.asked = time.Now()
 	if err != nil {
 		return
