@@ -65,7 +65,7 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 		c.stopped = true
 		return err
 	default:
-		c.err = err
+		c.err = forAsynq(err)
 		c.plainSuccess = err == nil && !r.hasKeys() && r.Retention == 0
 		return c.outcome(d, err)
 	}
@@ -75,9 +75,29 @@ func (c *call) receive(ctx context.Context, d *waybill.Delivery) error {
 // retry the task after its own delay, or archive it on the last attempt.
 func waitsInDatabase(err error) bool {
 	var retry interface{ Retry() (time.Duration, bool) }
-	ends := waybill.IsPermanent(err) || errors.Is(err, asynq.SkipRetry) || errors.Is(err, asynq.RevokeTask)
-	return !ends && (waybill.IsSnooze(err) || (waybill.IsUnavailable(err) && !errors.As(err, &retry)))
+	switch {
+	case waybill.IsPermanent(err), errors.Is(err, asynq.SkipRetry), errors.Is(err, asynq.RevokeTask):
+		return false
+	case errors.As(err, &retry):
+		_, deferred := retry.Retry()
+		return deferred || waybill.IsSnooze(err)
+	}
+	return waybill.IsUnavailable(err)
 }
+
+// forAsynq makes Asynq archive a task after waybill.Permanent. Its own retry could look like that of an operator, and
+// would then run the failed row again.
+func forAsynq(err error) error {
+	if waybill.IsPermanent(err) {
+		return skipRetry{err}
+	}
+	return err
+}
+
+// skipRetry is asynq.SkipRetry with the text of another error.
+type skipRetry struct{ error }
+
+func (e skipRetry) Unwrap() []error { return []error{e.error, asynq.SkipRetry} }
 
 // run calls the handler. As in Asynq, a timeout, a cancellation or a stop ends the run at once,
 // and the handler's result is ignored. Then run also returns that cause. A lost lease and the cancel of
@@ -225,6 +245,9 @@ type retryError struct {
 
 func (e *retryError) Unwrap() error                { return e.error }
 func (e *retryError) Retry() (time.Duration, bool) { return max(e.wait, time.Millisecond), e.free }
+
+// Harmless tells the executor that a free attempt isn't a Defer, so it pauses nothing.
+func (e *retryError) Harmless() bool { return e.free }
 
 // panicError is the panic of a handler, with its place.
 type panicError string

@@ -43,8 +43,9 @@ type receiverKey struct{ receiver, key string }
 // next claim stops them in all workers. Rows that relays send later may run, because an operator can end
 // a deferral.
 func (e *Executor) applyDeferral(r *run, one result) {
-	d, length := one.delivery, e.judge.postponement(r.receiver, one.outcome)
-	if length <= 0 || d.Target == "" || !e.config.OwnQueues {
+	d, length := one.delivery, one.pause()
+	readsQueue := e.config.OwnQueues && !e.config.hasTasks(r.receiver.Lane)
+	if length <= 0 || d.Target == "" || !(readsQueue || isAsynqQueue(r.receiver)) {
 		return
 	}
 	key, sentBefore := receiverKey{d.Receiver, d.Target}, one.endedAt().Add(relayLag)

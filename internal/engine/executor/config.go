@@ -39,8 +39,8 @@ type Policy struct {
 	Unlimited bool
 	// LeavesEarly means that a caller without OwnQueues doesn't wait for successes to be recorded while it has other runs.
 	LeavesEarly bool
-	// TaskLanes are the lanes whose receiver stands for many unrelated tasks. A deferral there only concerns its own
-	// task, a stuck pool holds nothing back, and slots are only divided between the keys of a Flow.
+	// TaskLanes are the lanes whose receiver stands for many unrelated tasks. A deferral there only concerns its task's
+	// key or type, a stuck pool holds nothing back, and slots are only divided between the keys of a Flow.
 	TaskLanes []string
 }
 

@@ -73,6 +73,7 @@ type Executor struct {
 	takes, takesIsolated *takeBatcher
 	records              *batcher[*record.Write, struct{}]
 	pauses               *batcher[store.PauseRequest, struct{}]
+	pausingType          sync.Mutex
 	events               record.Sender
 
 	*lifetime

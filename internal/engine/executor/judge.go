@@ -107,9 +107,10 @@ func (j judge) failure(receiver *waybill.Receiver, one result) store.Ack {
 	return ack
 }
 
-// postponement returns for how long an outcome defers its key.
+// postponement returns for how long an ack defers the key of an outcome. The tasks of a queue without a Flow don't
+// have keys, so pauseTaskType stops those.
 func (j judge) postponement(receiver *waybill.Receiver, o outcome) time.Duration {
-	if j.policy.hasTasks(receiver.Lane) {
+	if j.policy.hasTasks(receiver.Lane) && receiver.Flow == nil {
 		return 0
 	}
 	return o.pause()

@@ -84,6 +84,7 @@ type failure struct {
 	errorType string // for the span
 
 	slowsDown    bool // the receiver has returned waybill.Defer
+	harmless     bool // it only asks for a free attempt, as when the IsFailure of an Asynq server excuses an error
 	disconnected bool // it looks like the error of a broken connection
 	timedOut     bool // a deadline has passed: the run's, or one that the receiver has set
 	interrupted  bool // an operator has cancelled a delivery of the run
@@ -116,8 +117,11 @@ func failureOf(ctx context.Context, err error) *failure {
 		wait, deferred := retry.Retry()
 		f.Asked, f.Wait, f.Deferred = true, max(0, wait), deferred && wait > 0
 	}
+	var harmless interface{ Harmless() bool }
 	switch {
 	case f.Permanent, f.Cancelled:
+	case f.Deferred && errors.As(err, &harmless) && harmless.Harmless():
+		f.harmless = true
 	case f.Deferred && waybill.IsSnooze(err):
 		f.DeferredAs = store.Snoozed
 	case f.Deferred:

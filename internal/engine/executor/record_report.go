@@ -49,6 +49,8 @@ func (e *Executor) acked(r *run, one result, ack store.Ack) {
 		log.Debug("delivery waits for its destination")
 	case ack.InDoubt:
 		log.Warn("call failed, and its events run again without using up an attempt")
+	case one.failure != nil && one.failure.harmless:
+		log.Debug("task runs again without using up a retry")
 	case ack.Deferred:
 		log.Warn("delivery deferred")
 	default:
