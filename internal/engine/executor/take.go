@@ -92,6 +92,7 @@ func (e *Executor) takeBatchIsolated(messages []waybill.Message) ([]waybill.Take
 func (e *Executor) takeAll(ctx context.Context, messages []waybill.Message) ([]waybill.Taken, error) {
 	answers, err := waybill.Take(ctx, e.store, e.id, messages)
 	e.driver.Refusals().Note(ready.Take, err)
+	e.slots.SetCutOff(err != nil)
 	// Before any slot sees an answer, because a copy must not release a row that runs.
 	for _, taken := range answers {
 		if taken.Delivery != nil {
@@ -100,5 +101,3 @@ func (e *Executor) takeAll(ctx context.Context, messages []waybill.Message) ([]w
 	}
 	return answers, err
 }
-
-func (e *Executor) databaseWorks() bool { return record.Works(e.runs, e.store) }

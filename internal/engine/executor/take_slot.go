@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -138,8 +139,12 @@ func (e *Executor) leaveSlot(slot *slot) {
 	}
 }
 
-// watchLanes ticks while any slot is in use, until the worker stops.
+// watchLanes keeps what the slots know about the database and its lanes up to date, until the worker stops. It ticks while
+// any slot is in use.
 func (e *Executor) watchLanes() {
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	watch.Go(e.watchDatabase)
 	for e.slots.Used().Wait(e.stopping, time.Hour) && clock.Sleep(e.stopping, slots.TickEvery) {
 		e.slots.Tick(e.stopping)
 		for _, lane := range e.config.Lanes {

@@ -20,11 +20,31 @@ func (s *Slots) Room(lane string, held int) (n int, isQuick bool) {
 	defer s.mu.Unlock()
 	l := s.lane(lane)
 	l.hasGate = true
+	if s.isCutOff {
+		return 0, false
+	}
 	most := l.running + s.startable(l)
 	if isQuick = s.isQuick(l); isQuick { // otherwise each slot would be idle during a fetch
 		most *= 2
 	}
 	return most - max(held, l.held()+len(l.fetched)), isQuick // with a fallback queue, the lane has two consumers
+}
+
+// SetCutOff says whether the worker has lost its database. No lane has room until that is back.
+func (s *Slots) SetCutOff(isCutOff bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isCutOff != isCutOff {
+		s.isCutOff = isCutOff
+		s.announce()
+	}
+}
+
+// IsCutOff returns the last value of SetCutOff.
+func (s *Slots) IsCutOff() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.isCutOff
 }
 
 // Changed returns a channel that is closed when the room may have changed. Call it before Room.
@@ -35,6 +55,14 @@ func (s *Slots) Changed() <-chan struct{} {
 		s.changed = make(chan struct{})
 	}
 	return s.changed
+}
+
+// announce wakes the consumers that wait for a change.
+func (s *Slots) announce() {
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
 }
 
 func (s *Slots) isQuick(l *lane) bool {

@@ -20,7 +20,8 @@
 // How much a lane fetches (fetch.go):
 //
 //  6. A lane only fetches as many messages as it could start whoever they are for, because a message that waits here is
-//     out of reach for other workers. So it stops fetching when one of its receivers or keys has all that it may have.
+//     out of reach for other workers. So it stops fetching when one of its receivers or keys has all that it may have,
+//     and while the worker has lost its database.
 //  7. After 8 runs of under 250 ms, a lane fetches twice as many, so that its slots aren't idle during a fetch. That
 //     lasts until no such run has ended for 250 ms, whatever longer runs it has in between.
 //  8. If the room for a fetched message is gone, and its lane starts nothing for 250 ms, the message is handed back.
@@ -95,6 +96,8 @@ type Slots struct {
 	now     time.Time     // when mu was locked
 	alone   *Ticket       // holds all slots, or waits for them
 	changed chan struct{} // nil unless a consumer waits for a change
+
+	isCutOff bool // from the database
 }
 
 // New returns slots that are all free.

@@ -147,10 +147,7 @@ func (s *Slots) assign() {
 		t.holds = true
 		t.granted <- struct{}{}
 	}
-	if s.changed != nil {
-		close(s.changed)
-		s.changed = nil
-	}
+	s.announce()
 }
 
 func (s *Slots) reassign() {

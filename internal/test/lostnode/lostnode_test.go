@@ -136,24 +136,9 @@ func (b *testBundle) checkRestarts(victim string, lost time.Time) {
 	}
 	b.Logf("%d interrupted jobs restarted within %.1f s, and the others started within %.1f s",
 		len(interrupted), running.Seconds(), waiting.Seconds())
-	switch late := max(running, waiting) - (lease + slack); {
-	case late > knownFailures[b.scenario.String()]:
+	if max(running, waiting) > lease+slack {
 		b.Errorf("all jobs should have started within %s", lease+slack)
-	case late > 0:
-		b.Logf("known failure: %s too late", late.Round(time.Second))
 	}
-}
-
-// knownFailures has the scenarios that miss their goal, and by how much they may do so. A worker without its database
-// keeps consuming from RabbitMQ, and holds each copy of a message that the relay sends until all its slots are full.
-// On Asynq it does the same, but only if it happens to fetch a copy before the healthy worker does.
-var knownFailures = map[string]time.Duration{
-	"advised/rabbitmq/silent":   75 * time.Second,
-	"advised/rabbitmq/refused":  75 * time.Second,
-	"advised/asynq/silent":      75 * time.Second,
-	"advised/asynq/refused":     75 * time.Second,
-	"advised-file/asynq/silent": 75 * time.Second,
-	"default/asynq/silent":      75 * time.Second,
 }
 
 // loseDatabase lets some runs finish during the outage. The others take longer than the advised lease.

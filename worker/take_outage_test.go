@@ -1,0 +1,143 @@
+package worker_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/gated"
+	"github.com/waybill-go/waybill/internal/test/memstore"
+	"github.com/waybill-go/waybill/store"
+)
+
+// countingQueue fetches as Waybill's own adapters do, and counts the messages of its consumer.
+type countingQueue struct {
+	*queue
+	fetched atomic.Int64
+}
+
+func (q *countingQueue) Consume(ctx context.Context, _ string, slots int, handle backend.Handler) error {
+	return gated.Consume(ctx, q.messages, slots, func(ctx context.Context, message waybill.Message) error {
+		q.fetched.Add(1)
+		return handle(ctx, message)
+	})
+}
+
+// remoteStore is one worker's connection to the database, which can fail while other processes are fine.
+type remoteStore struct {
+	*memstore.Store
+	outage func(context.Context) error
+	isDown atomic.Bool
+}
+
+func (s *remoteStore) reach(ctx context.Context) error {
+	if !s.isDown.Load() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return s.outage(ctx)
+}
+
+func (s *remoteStore) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+	if err := s.reach(ctx); err != nil {
+		return nil, err
+	}
+	return s.Store.Take(ctx, worker, messages)
+}
+
+func (s *remoteStore) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {
+	if err := s.reach(ctx); err != nil {
+		return nil, err
+	}
+	return s.Store.Ack(ctx, acks)
+}
+
+func (s *remoteStore) Heartbeat(ctx context.Context, process store.Process) error {
+	if err := s.reach(ctx); err != nil {
+		return err
+	}
+	return s.Store.Heartbeat(ctx, process)
+}
+
+func TestWorkerWithoutItsDatabaseLeavesMessagesToOthers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name   string
+		outage func(context.Context) error
+		held   int           // messages that the worker gets before it can know
+		after  time.Duration // it has the evidence by then
+	}{
+		{"refused take", refuse, 1, 100 * time.Millisecond},
+		{"unanswered take", hang, 1, 10100 * time.Millisecond},
+		{"refused heartbeat", refuse, 0, 12 * time.Second},
+		{"unanswered heartbeat", hang, 0, 27 * time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				b := setup(t, receiver("a", succeed))
+				remote, queue := &remoteStore{Store: b.store, outage: c.outage}, &countingQueue{queue: b.queue}
+				b.config.Store, b.config.Backend = remote, queue
+				b.start()
+				time.Sleep(time.Millisecond)
+				remote.isDown.Store(true)
+				b.enqueue(c.held)
+				time.Sleep(c.after)
+				b.enqueue(20)
+				time.Sleep(time.Minute)
+				if n := int(queue.fetched.Load()); n != c.held {
+					t.Errorf("the worker has fetched %d messages, want %d", n, c.held)
+				}
+
+				remote.isDown.Store(false)
+				time.Sleep(12 * time.Second)
+				b.wantSucceeded(c.held + 20)
+				b.stop()
+			})
+		})
+	}
+}
+
+// A worker that never stops fetching starts about 1,745 and 605 runs.
+func TestWorkerKeepsFetchingWhileItsDatabaseAnswers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		roundTrip time.Duration
+		refused   string // a method that always fails
+		least     int
+	}{
+		{60 * time.Millisecond, "", 1650},
+		{300 * time.Millisecond, "", 560},
+		{300 * time.Millisecond, "Heartbeat", 560},
+	} {
+		t.Run(fmt.Sprint(c.roundTrip, c.refused), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				destination := destination{takes: always(100 * time.Millisecond)}
+				b := setup(t, receiver("a", destination.run))
+				b.config.Backend = &countingQueue{queue: b.queue}
+				b.enqueue(2000)
+				b.store.Before(func(_ context.Context, method string, _ any) error {
+					time.Sleep(c.roundTrip)
+					if method == c.refused {
+						return errDown
+					}
+					return nil
+				})
+				b.start()
+				time.Sleep(30 * time.Second)
+				_, _, runs := destination.counts()
+				if runs < c.least {
+					t.Errorf("%d runs in 30 seconds, want at least %d", runs, c.least)
+				}
+				b.stop()
+			})
+		})
+	}
+}
