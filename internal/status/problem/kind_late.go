@@ -143,17 +143,19 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 	if busy >= slots || hasShare {
 		remedy.Advice = "Run `" + command.SizeLive(lane) + "` to see how many slots you need. " + remedy.Advice
 	}
-	if l := links.In(s)[lane]; l.silent && busy == 0 && keys[0] != stored.RabbitMQOutbox {
-		remedy = Remedy{Command: command.Processes, Advice: "Your consumer may be busy with your own jobs. If it isn't, check " +
-			"that it still reads the queue " + l.queue + ", and look for errors in its log. To list the workers:"}
-	}
 	since, deliveries, wait := wait(s, receivers...)
-	return Finding{
+	found := Finding{
 		Kind: Late, Receivers: keys, Explains: keys, Lane: lane, Since: since, Deliveries: deliveries,
 		What:    fmt.Sprintf("%s %s late: %s", phrase.Receivers(keys), verb, wait),
 		Details: []string{fmt.Sprintf("%s The lane is using %d of its %d worker slots.", ratesText(in, done, keys...), busy, slots)},
 		Remedy:  remedy,
 	}
+	if l := links.In(s)[lane]; l.silent && busy == 0 && keys[0] != stored.RabbitMQOutbox {
+		found.Remedy = Remedy{Command: command.Processes, Advice: "Your consumer may be busy with your own jobs. If it isn't, check " +
+			"that it still reads the queue " + l.queue + ", and look for errors in its log. To list the workers:"}
+		return found
+	}
+	return adviseOwnLane(s, found, receivers...)
 }
 
 // moreWorkers advises "bridge worker" only if the lane has such a process. That command cannot serve an outbox,

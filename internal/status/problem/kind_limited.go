@@ -52,7 +52,7 @@ func limited(s *read.State, open []*read.Receiver) (found []Finding) {
 		if r.InPerMinute != nil {
 			grows.Details = []string{ratesText(*r.InPerMinute, r.DonePerMinute, r.Key)}
 		}
-		found = append(found, causeOf(r, grows))
+		found = append(found, adviseOwnLane(s, causeOf(r, grows), r))
 	}
 	return found
 }
