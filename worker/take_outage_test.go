@@ -18,12 +18,13 @@ import (
 // countingQueue fetches as Waybill's own adapters do, and counts the messages of its consumer.
 type countingQueue struct {
 	*queue
-	fetched atomic.Int64
+	fetched, finished atomic.Int64
 }
 
 func (q *countingQueue) Consume(ctx context.Context, _ string, slots int, handle backend.Handler) error {
 	return gated.Consume(ctx, q.messages, slots, func(ctx context.Context, message waybill.Message) error {
 		q.fetched.Add(1)
+		defer q.finished.Add(1)
 		return handle(ctx, message)
 	})
 }
@@ -104,24 +105,23 @@ func TestWorkerWithoutItsDatabaseLeavesMessagesToOthers(t *testing.T) {
 	}
 }
 
-// A worker that never stops fetching starts about 1,745 and 605 runs.
 func TestWorkerKeepsFetchingWhileItsDatabaseAnswers(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		roundTrip time.Duration
 		refused   string // a method that always fails
-		least     int
 	}{
-		{60 * time.Millisecond, "", 1650},
-		{300 * time.Millisecond, "", 560},
-		{300 * time.Millisecond, "Heartbeat", 560},
+		{60 * time.Millisecond, ""},
+		{300 * time.Millisecond, ""},
+		{300 * time.Millisecond, "Heartbeat"},
 	} {
 		t.Run(fmt.Sprint(c.roundTrip, c.refused), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				destination := destination{takes: always(100 * time.Millisecond)}
 				b := setup(t, receiver("a", destination.run))
-				b.config.Backend = &countingQueue{queue: b.queue}
+				queue := &countingQueue{queue: b.queue}
+				b.config.Backend, b.config.Slots = queue, 10
 				b.enqueue(2000)
 				b.store.Before(func(_ context.Context, method string, _ any) error {
 					time.Sleep(c.roundTrip)
@@ -131,10 +131,14 @@ func TestWorkerKeepsFetchingWhileItsDatabaseAnswers(t *testing.T) {
 					return nil
 				})
 				b.start()
-				time.Sleep(30 * time.Second)
-				_, _, runs := destination.counts()
-				if runs < c.least {
-					t.Errorf("%d runs in 30 seconds, want at least %d", runs, c.least)
+				time.Sleep(2 * time.Second)
+				for range 500 {
+					time.Sleep(50 * time.Millisecond)
+					synctest.Wait()
+					if held := queue.fetched.Load() - queue.finished.Load(); held < 10 {
+						t.Errorf("the worker has %d messages for its 10 slots", held)
+						break
+					}
 				}
 				b.stop()
 			})
