@@ -198,3 +198,41 @@ func TestAdviceNamesTheSequencesThatHaveToMove(t *testing.T) {
 	b.as(b.app, `ALTER TABLE coupons SET SCHEMA public; ALTER TABLE invoice_number SET SCHEMA public`)
 	b.wantSilence(b.bridge("status", "--check"))
 }
+
+func TestRoleThatOnlyReadsDoesNotStopAnothersMigration(t *testing.T) {
+	b := setupPath(t)
+	b.store = b.admin
+	b.as(b.admin, `CREATE TABLE public.subscription (plan text); GRANT SELECT ON public.subscription TO APP`)
+	b.want(b.bridge("migrate"), true, "search_path")
+}
+
+// A tenant's schema has the application's tables on purpose, and public has those that all tenants share.
+func TestNamespaceCanBeATenantsSchema(t *testing.T) {
+	b := setupPath(t)
+	b.as(b.app, `CREATE TABLE public.schema_migrations (version text); CREATE TABLE public.users (id int);
+		CREATE SCHEMA acme; CREATE TABLE acme.schema_migrations (version text); CREATE TABLE acme.users (id int);
+		ALTER ROLE APP SET search_path = acme, public`)
+	b.wantSilence(b.run("migrate", "--namespace", "acme"))
+	b.wantSilence(b.run("status", "--check", "--namespace", "acme"))
+
+	// This tenant has a role with its schema's name.
+	b.as(b.app, `ALTER ROLE APP RESET search_path; CREATE SCHEMA APP; CREATE TABLE APP.schema_migrations (version text)`)
+	b.want(b.bridge("migrate"), true, "")
+	b.want(b.bridge("status", "--check"), true, "")
+}
+
+// A database can have thousands of roles, so reading all their paths would take seconds.
+func TestPathsOfOtherRolesAreNotRead(t *testing.T) {
+	b := setupPath(t)
+	other, _ := services.PostgresRole(t, b.admin)
+	b.as(b.admin, `ALTER ROLE APP SET search_path = public; ALTER ROLE `+other+` SET search_path = APP, public`)
+	b.wantSilence(b.bridge("migrate"))
+}
+
+func TestStatusWorksIfThePathsCannotBeRead(t *testing.T) {
+	b := setupPath(t)
+	b.want(b.bridge("migrate"), true, "")
+	b.as(b.app, `ALTER ROLE APP SET search_path = public, pg_catalog;
+		CREATE FUNCTION public.regexp_matches(text, text, text) RETURNS SETOF text[] LANGUAGE plpgsql AS $$ BEGIN RAISE 'broken'; END $$`)
+	b.wantSilence(b.bridge("status", "--check"))
+}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/schema"
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
@@ -44,8 +43,9 @@ func warnOfSearchPaths(ctx context.Context, o *operations) {
 	}
 }
 
-func (o *operations) addSearchPaths(ctx context.Context, state *port.Diagnosis) error {
-	paths, err := find(ctx, o, "read the search paths", scanSearchPath, schema.Postgres(o.namespace).SearchPathsSQL())
+// addSearchPaths is optional, so it never fails the status. Some administrators revoke parts of the catalog, for example.
+func (o *operations) addSearchPaths(ctx context.Context, state *port.Diagnosis) {
+	paths, _ := find(ctx, o, "read the search paths", scanSearchPath, schema.Postgres(o.namespace).SearchPathsSQL())
 	for _, p := range paths {
 		const warning = "the search_path of the role %s reaches Waybill's schema %s: %s, as with %s"
 		switch {
@@ -59,8 +59,4 @@ func (o *operations) addSearchPaths(ctx context.Context, state *port.Diagnosis) 
 			state.Warnings = append(state.Warnings, fmt.Sprintf(warning, p.role, where, p.advice(), p.fix))
 		}
 	}
-	if sqldb.IsDenied(err) { // some administrators revoke parts of the catalog
-		return nil
-	}
-	return err
 }

@@ -153,9 +153,7 @@ func (o *operations) Diagnose(ctx context.Context) (port.Diagnosis, error) {
 	if err := o.addIdleTransaction(ctx, &state); err != nil {
 		return port.Diagnosis{}, err
 	}
-	if err := o.addSearchPaths(ctx, &state); err != nil {
-		return port.Diagnosis{}, err
-	}
+	o.addSearchPaths(ctx, &state)
 	state.MissingStandby, err = o.missingStandby(ctx)
 	if err != nil {
 		return port.Diagnosis{}, err

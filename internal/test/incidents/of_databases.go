@@ -81,15 +81,10 @@ var _ = register([]Incident{{
 }, {
 	Kind: problem.HiddenTables, Cause: "a twin", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
-		url := services.Postgres(s.t)
-		services.PostgresExec(s.t, url, `DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = public', current_database()); END $$`)
-		s.moveTo(url)
-		role, _ := services.PostgresRole(s.t, url)
-		s.psql(`CREATE TABLE public."ann's $users" (id int); CREATE TABLE waybill."ann's $users" (id int);
-			GRANT ALL ON public."ann's $users" TO ` + role + `;
-			GRANT USAGE ON SCHEMA waybill TO ` + role + `; ALTER ROLE ` + role + ` SET search_path = waybill, public`)
+		s.moveTo(services.OwnPostgres(s.t).URL) // its role is named like the namespace
+		s.psql(`CREATE TABLE public."ann's $users" (id int); CREATE TABLE waybill."ann's $users" (id int)`)
 	},
-	Advice: []Advice{{Command: "psql"}},
+	Advice: []Advice{{Command: "psql", Then: func(s *Shop) { s.moveTo(s.URL) }}}, // only new sessions get the new path
 }, {
 	Kind: problem.OldTransaction, Cause: "a report", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
