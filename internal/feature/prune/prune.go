@@ -27,8 +27,10 @@ const (
 	longestPass = time.Hour
 	// reportEvery is the time between two log lines of a long prune.
 	reportEvery = time.Minute
-	// refusalPause follows each batch that the database refuses, so that many such events don't flood the server's log.
-	refusalPause = 100 * time.Millisecond
+	// The server logs each batch that it refuses. So each refusal in a pass makes the pause after the next one longer.
+	refusalPause, longestRefusalPause = 100 * time.Millisecond, 10 * time.Second
+	// Once has no time for pauses, so it stops splitting batches after this many refusals.
+	refusalsOfOnce = 60
 )
 
 // Settings are PruneEvery and PruneBatchSize of relay.Config.
@@ -74,7 +76,9 @@ func (p *Pruner) Run(ctx context.Context, report func(error)) {
 }
 
 // Once prunes from the oldest event on, until it is done or ctx ends.
-func (p *Pruner) Once(ctx context.Context) { _ = p.prune(ctx, &pass{}, func(error) {}) }
+func (p *Pruner) Once(ctx context.Context) {
+	_ = p.prune(ctx, &pass{splitter: Splitter{mostRefusals: refusalsOfOnce}}, func(error) {})
+}
 
 // pass is the way from the oldest event to the newest.
 type pass struct {
@@ -143,7 +147,7 @@ func (p *Pruner) pruneBatch(ctx context.Context, current *pass) (pruned store.Pr
 			p.failedAt = request.After
 		}
 		if isRefusal(err) {
-			clock.Sleep(ctx, current.refusalPause)
+			clock.Sleep(ctx, min(time.Duration(current.splitter.refusals)*current.refusalPause, longestRefusalPause))
 		}
 		return pruned, err
 	})

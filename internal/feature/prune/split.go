@@ -17,6 +17,9 @@ const usualLimit = 1000
 type Splitter struct {
 	Skipped error // says why the first skipped event has stayed
 	limit   int   // of the next batch, or 0 for that of the request
+
+	refusals     int
+	mostRefusals int // after which it skips a refused batch as a whole, or 0 to keep splitting
 }
 
 // Prune deletes the next batch by calling try, which has to roll back after an error.
@@ -33,7 +36,11 @@ func (s *Splitter) Prune(request store.PruneRequest, try func(store.PruneRequest
 			return pruned, err
 		}
 		first = cmp.Or(first, err)
-		if request.Limit != 1 {
+		s.refusals++
+		givesUp := s.mostRefusals > 0 && s.refusals >= s.mostRefusals
+		if givesUp {
+			s.limit = 0
+		} else if request.Limit != 1 {
 			s.limit = cmp.Or(request.Limit, full) / 2
 			continue
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -107,6 +108,48 @@ func TestPruneByHandSkipsAnEventThatCannotBeDeleted(t *testing.T) {
 		}
 		s.wantOldEvents(2)
 	})
+}
+
+// countsRefusals counts the prunes that fail, because the server logs each of them.
+type countsRefusals struct {
+	store.Store
+	refusals *atomic.Int64
+}
+
+func (s countsRefusals) Prune(ctx context.Context, request store.PruneRequest) (store.Pruned, error) {
+	pruned, err := s.Store.Prune(ctx, request)
+	if err != nil {
+		s.refusals.Add(1)
+	}
+	return pruned, err
+}
+
+func TestManyEventsThatCannotBeDeletedDoNotFloodTheServersLog(t *testing.T) {
+	for name, run := range map[string]func(*shop, store.Store){
+		"for ten minutes": func(s *shop, st store.Store) {
+			ctx, cancel := context.WithTimeout(s.Context(), 10*time.Minute)
+			defer cancel()
+			prune.New(st, s.logger, prune.Settings{}).Run(ctx, func(error) {})
+		},
+		"once": func(s *shop, st store.Store) {
+			prune.New(st, s.logger, prune.Settings{BatchSize: 20}).Once(s.Context())
+			if left := must(st.Events(s.Context(), store.EventFilter{IDs: []int64{150}}))(s); len(left) > 0 {
+				s.Error("the prune hasn't got past the events that have to stay")
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSQLite(t, func(s *shop) {
+				s.finishLongAgo(150)
+				s.refuse("DELETE", "event", "old.id <= 130")
+				st := countsRefusals{s.open(), new(atomic.Int64)}
+				run(s, st)
+				if n := st.refusals.Load(); n < 1 || n > 110 {
+					s.Errorf("the database has refused %d prunes, want 1 to 110", n)
+				}
+			})
+		})
+	}
 }
 
 // slowToPrune lets a few events use up the time that a relay has for its single prune.
