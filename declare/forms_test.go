@@ -44,6 +44,9 @@ lanes:
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	header := func(value string) string { return "event: x, http: {url: 'http://a', headers: {A: " + value + "}}" }
+	shared := func(name string) string {
+		return "event: x, exec: [echo], flow: {limit: {rate: 5/s}, shared_rate: " + name + "}"
+	}
 	const braces = "write ${WAYBILL_DECLARE_TOKEN}"
 	for fields, want := range map[string]string{
 		header("Bearer $WAYBILL_DECLARE_TOKEN"):                                      braces,
@@ -62,6 +65,11 @@ func TestWarnings(t *testing.T) {
 		"event: x, exec: [echo, '${A}']":                                             "inserted only in",
 		"event: x, exec: [sh, -ec, 'echo ${A}']":                                     "",
 		"event: '${EVENT}', exec: [echo]":                                            "inserted only in",
+		shared("80/s"):                                                               "only a name",
+		shared("80"):                                                                 "only a name",
+		shared("true"):                                                               "only a name",
+		shared("crm/eu"):                                                             "",
+		shared("'365'"):                                                              "",
 		"event: 'a, b', exec: [echo]":                                                "write one name",
 		"event: 'order.#', exec: [echo]":                                             "as in order.*",
 		"event: x, exec: [echo]}\nevents: {x: {keep: 6m}":                            "180d",

@@ -72,6 +72,21 @@ func (s *section) warnOfEvent(event string) {
 	}
 }
 
+// warnOfSharedRate finds a rate or a boolean where the name belongs.
+func (s *section) warnOfSharedRate() {
+	field, ok := s.fields["shared_rate"]
+	if !ok {
+		return
+	}
+	name := strings.ToLower(field.value.Value)
+	_, err := parse.Rate(name)
+	isRate := err == nil && (field.value.Style == 0 || strings.Contains(name, "/")) // a number in quotes is a name
+	if isRate || slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, name) {
+		s.warn(takenLiterally, "shared_rate", "this is only a name, and all receivers with that name share one rate: "+
+			"write shared_rate: crm, and put the rate into limit")
+	}
+}
+
 // warnOfMinutes is for a time after which data is deleted.
 func (s *section) warnOfMinutes(name string) {
 	if field, ok := s.fields[name]; ok {
