@@ -15,7 +15,7 @@ import (
 // A task can be deferred forever, so only the status tells anyone about it.
 func TestStatusReportsAThrottledTaskType(t *testing.T) {
 	t.Parallel()
-	for name, f := range map[string]*waybill.Flow{"a Flow": {}} {
+	for name, f := range map[string]*waybill.Flow{"no Flow": nil, "a Flow": {}} {
 		bubble.Run(t, name, func(t *testing.T) {
 			bubble.Slow(t)
 			b := setupOutbox(t)

@@ -42,6 +42,11 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 		} else if keys := r.Keys(flow.Deferred); keys > 0 {
 			what += " for " + words.Count(keys, "key", "keys")
 		}
+		for _, pause := range r.Waits.PausedKeys {
+			if !r.IsPausedKey(pause.Target) { // a task of this type has returned Defer
+				fix = command.All(pause.Fix, fix)
+			}
+		}
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, Finding{
 			Kind: Throttled, Since: since, Deliveries: deliveries, RetryNow: true,

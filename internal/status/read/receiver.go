@@ -136,12 +136,15 @@ func (r *Receiver) IsPausedFor(cause string) bool {
 // IsPausedByOperator reports whether an operator has paused the lane, the receiver, or all keys that have work.
 func (r *Receiver) IsPausedByOperator() bool {
 	onlyPausedKeys := r.Waits.Paused > 0 && r.Waits.Paused >= r.Waiting+r.Retrying+r.Running
-	return onlyPausedKeys || r.IsPausedFor("")
+	isPaused := func(p KeyPause) bool { return p.Waiting > 0 && r.IsPausedKey(p.Target) }
+	return (onlyPausedKeys && slices.ContainsFunc(r.Waits.PausedKeys, isPaused)) || r.IsPausedFor("")
 }
 
-// IsPausedKey reports whether an operator has paused a key.
+// IsPausedKey reports whether an operator has paused a key. A task type that has returned Defer doesn't count, because
+// nobody has chosen that, so it must not silence an alarm.
 func (r *Receiver) IsPausedKey(target string) bool {
-	return slices.ContainsFunc(r.Waits.PausedKeys, func(p KeyPause) bool { return p.Target == target })
+	return slices.ContainsFunc(r.Waits.PausedKeys, func(p KeyPause) bool { return p.Target == target }) &&
+		r.Flow.Pauses[target].Cause != store.Throttled
 }
 
 // IsDownEndpoint reports whether a key is one of DownEndpoints.
