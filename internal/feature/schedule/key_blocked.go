@@ -20,7 +20,7 @@ import (
 // fewer failures go first, and all schedules share one budget for waiting.
 
 const (
-	// lockWait is below PostgreSQL's deadlock_timeout, so that the relay gives up before the application has to.
+	// lockWait is below PostgreSQL's deadlock_timeout, so that the relay usually gives up before the application has to.
 	lockWait     = 800 * time.Millisecond
 	maxWaitPause = time.Minute
 )

@@ -30,7 +30,7 @@ INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, 
        try_at = @next_at::timestamptz, error = NULL`,
 	delete: `
 WITH deleted AS (DELETE` + postgresKeys + ` AND key = @key::text RETURNING key)
-SELECT true WHERE NOT EXISTS (SELECT FROM deleted) AND current_setting('transaction_isolation') NOT LIKE 'read %'`,
+SELECT true WHERE NOT EXISTS (SELECT FROM deleted) AND current_setting('transaction_isolation') = 'repeatable read'`,
 	createEmpty: `
 INSERT INTO waybill.schedule_key (schedule, key, spec) VALUES (@schedule::text, @key::text, '')
     ON CONFLICT (schedule, key) DO NOTHING`,

@@ -52,7 +52,8 @@ type keyStatements struct {
 	change      string
 	delete      string
 	// createEmpty is for PostgreSQL, whose DELETE overlooks a row that is newer than the transaction's snapshot. There,
-	// delete returns a row if that can have happened, and createEmpty then gets a serialization failure.
+	// delete returns a row if that can have happened, and createEmpty then gets a serialization failure. At
+	// SERIALIZABLE, that insert would make deletes of different keys conflict, so there the delete just counts as earlier.
 	createEmpty string `sql:"optional"`
 
 	dueState string
