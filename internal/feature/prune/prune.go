@@ -29,8 +29,6 @@ const (
 	reportEvery = time.Minute
 	// The server logs each batch that it refuses. So each refusal in a pass makes the pause after the next one longer.
 	refusalPause, longestRefusalPause = 100 * time.Millisecond, 10 * time.Second
-	// Once has no time for pauses, so it stops splitting batches after this many refusals.
-	refusalsOfOnce = 60
 )
 
 // Settings are PruneEvery and PruneBatchSize of relay.Config.
@@ -76,9 +74,7 @@ func (p *Pruner) Run(ctx context.Context, report func(error)) {
 }
 
 // Once prunes from the oldest event on, until it is done or ctx ends.
-func (p *Pruner) Once(ctx context.Context) {
-	_ = p.prune(ctx, &pass{splitter: Splitter{mostRefusals: refusalsOfOnce}}, func(error) {})
-}
+func (p *Pruner) Once(ctx context.Context) { _ = p.prune(ctx, &pass{}, func(error) {}) }
 
 // pass is the way from the oldest event to the newest.
 type pass struct {

@@ -18,8 +18,7 @@ type Splitter struct {
 	Skipped error // says why the first skipped event has stayed
 	limit   int   // of the next batch, or 0 for that of the request
 
-	refusals     int
-	mostRefusals int // after which it skips a refused batch as a whole, or 0 to keep splitting
+	refusals int // so far
 }
 
 // Prune deletes the next batch by calling try, which has to roll back after an error.
@@ -37,10 +36,7 @@ func (s *Splitter) Prune(request store.PruneRequest, try func(store.PruneRequest
 		}
 		first = cmp.Or(first, err)
 		s.refusals++
-		givesUp := s.mostRefusals > 0 && s.refusals >= s.mostRefusals
-		if givesUp {
-			s.limit = 0
-		} else if request.Limit != 1 {
+		if request.Limit != 1 {
 			s.limit = cmp.Or(request.Limit, full) / 2
 			continue
 		}

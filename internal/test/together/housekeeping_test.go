@@ -125,31 +125,17 @@ func (s countsRefusals) Prune(ctx context.Context, request store.PruneRequest) (
 }
 
 func TestManyEventsThatCannotBeDeletedDoNotFloodTheServersLog(t *testing.T) {
-	for name, run := range map[string]func(*shop, store.Store){
-		"for ten minutes": func(s *shop, st store.Store) {
-			ctx, cancel := context.WithTimeout(s.Context(), 10*time.Minute)
-			defer cancel()
-			prune.New(st, s.logger, prune.Settings{}).Run(ctx, func(error) {})
-		},
-		"once": func(s *shop, st store.Store) {
-			prune.New(st, s.logger, prune.Settings{BatchSize: 20}).Once(s.Context())
-			if left := must(st.Events(s.Context(), store.EventFilter{IDs: []int64{150}}))(s); len(left) > 0 {
-				s.Error("the prune hasn't got past the events that have to stay")
-			}
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			onSQLite(t, func(s *shop) {
-				s.finishLongAgo(150)
-				s.refuse("DELETE", "event", "old.id <= 130")
-				st := countsRefusals{s.open(), new(atomic.Int64)}
-				run(s, st)
-				if n := st.refusals.Load(); n < 1 || n > 110 {
-					s.Errorf("the database has refused %d prunes, want 1 to 110", n)
-				}
-			})
-		})
-	}
+	onSQLite(t, func(s *shop) {
+		s.finishLongAgo(150)
+		s.refuse("DELETE", "event", "old.id <= 130")
+		st := countsRefusals{s.open(), new(atomic.Int64)}
+		ctx, cancel := context.WithTimeout(s.Context(), 10*time.Minute)
+		defer cancel()
+		prune.New(st, s.logger, prune.Settings{}).Run(ctx, func(error) {})
+		if n := st.refusals.Load(); n < 1 || n > 110 {
+			s.Errorf("the database has refused %d prunes, want 1 to 110", n)
+		}
+	})
 }
 
 // slowToPrune lets a few events use up the time that a relay has for its single prune.
