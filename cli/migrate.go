@@ -77,8 +77,9 @@ func (a *app) migrate(cmd *cobra.Command, options wire.StoreOptions) error {
 		return fmt.Errorf("read the format of the store: %w", err)
 	case state.Current():
 		printState(cmd, "store", changed)
-	default: // the role does not own the tables, and this release can use them
-		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store is still in format %d: migrate as its owner to get format %d\n",
+	default: // the role or an event trigger forbids the change, and this release can use the tables
+		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store is still in format %d: migrate as its owner to get format %d, "+
+			"and check that no event trigger forbids that\n",
 			state.Format, state.Newest)
 	}
 	for _, url := range []string{a.backend, a.fallback} {
