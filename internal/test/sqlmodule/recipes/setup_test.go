@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -18,9 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/stores"
-	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -48,16 +45,6 @@ func setup(t *testing.T, db *stores.Database, reg *waybill.Registry) *testBundle
 		}
 	})
 	return b
-}
-
-// await returns when nothing is owed. It retries failed attempts at once, and not after their backoff.
-func (b *testBundle) await() {
-	b.Helper()
-	poll.Until(b, "the end of all deliveries", func() bool {
-		must(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Pending}, ops.Action{By: "test"}))
-		all := must(b.store.Deliveries(b.Context(), store.Filter{Limit: 1000}))
-		return !slices.ContainsFunc(all, func(d store.Delivery) bool { return !d.Status.Settled() })
-	})
 }
 
 func must[T any](value T, err error) T {
