@@ -20,7 +20,25 @@ var intended = []intention{{
 	differences: []difference{
 		{"the other lane got its part", "false", "true"},
 	},
+}, {
+	release: release13, scenarios: "outbox/each-result/new-server", reason: deferInTasks, differences: deferredTask,
+}, {
+	release: release12, scenarios: "outbox/each-result/new-server", reason: deferInTasks, differences: deferredTask,
 }}
+
+const deferInTasks = "Defer no longer uses up a retry of an Asynq task"
+
+var deferredTask = []difference{
+	{"attempts of deferred", "2", "1"},
+	{
+		"history of deferred",
+		`retry(attempts 1, as "", answer "to deferred", error "deferred for 1s"), ` +
+			`succeeded(attempts 2, as "", answer "to deferred", error "")`,
+		`deferred(attempts 0, as "", answer "to deferred", error "deferred for 1s"), ` +
+			`succeeded(attempts 1, as "", answer "to deferred", error "")`,
+	},
+	{"runs of deferred", "attempt 1, attempt 2", "attempt 1, attempt 1 after a deferral"},
+}
 
 const eachStore = "(postgres|mysql|sqlite)"
 
