@@ -104,11 +104,16 @@ func (b *testBundle) readAllPages() {
 		if path == "/receiver" {
 			path += "?name=failed"
 		}
+		if path == "/schedule_keys" {
+			path += "?schedule=unknown"
+		}
 		for _, path := range []string{path, "/api" + path} {
 			answer := httptest.NewRecorder()
 			dashboard.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
-			lacksBatch := strings.Contains(path, "/batch/") && answer.Code == http.StatusNotFound
-			if answer.Code != http.StatusOK && !lacksBatch {
+			mayBeMissing := strings.Contains(path, "/batch/") || strings.Contains(path, "/schedule_keys")
+			isMissing := mayBeMissing && answer.Code == http.StatusNotFound
+			needsMigration := strings.Contains(answer.Body.String(), "too old for schedules with keys")
+			if answer.Code != http.StatusOK && !isMissing && !needsMigration {
 				b.t.Errorf("%s: status %d: %.300s", path, answer.Code, answer.Body)
 			}
 		}

@@ -24,6 +24,10 @@ var intended = []intention{{
 	release: release13, scenarios: "outbox/each-result/new-server", reason: deferInTasks, differences: deferredTask,
 }, {
 	release: release12, scenarios: "outbox/each-result/new-server", reason: deferInTasks, differences: deferredTask,
+}, {
+	release: release13, scenarios: "outbox/each-result/one-attempt", reason: deferInTasks, differences: deferredLastAttempt,
+}, {
+	release: release12, scenarios: "outbox/each-result/one-attempt", reason: deferInTasks, differences: deferredLastAttempt,
 }}
 
 const deferInTasks = "Defer no longer uses up a retry of an Asynq task"
@@ -34,11 +38,21 @@ var deferredTask = []difference{
 		"history of deferred",
 		`retry(attempts 1, as "", answer "to deferred", error "deferred for 1s"), ` +
 			`succeeded(attempts 2, as "", answer "to deferred", error "")`,
-		`deferred(attempts 0, as "", answer "to deferred", error "deferred for 1s"), ` +
-			`succeeded(attempts 1, as "", answer "to deferred", error "")`,
+		historyAfterDefer,
 	},
 	{"runs of deferred", "attempt 1, attempt 2", "attempt 1, attempt 1 after a deferral"},
 }
+
+var deferredLastAttempt = []difference{
+	{"failure events of deferred", "1", "0"},
+	{"history of deferred", `failed(attempts 1, as "", answer "to deferred", error "deferred for 1s")`, historyAfterDefer},
+	{"outcome of deferred", "failed", "succeeded"},
+	{"runs of deferred", "attempt 1", "attempt 1, attempt 1 after a deferral"},
+	{"starts of deferred", "1", "2"},
+}
+
+const historyAfterDefer = `deferred(attempts 0, as "", answer "to deferred", error "deferred for 1s"), ` +
+	`succeeded(attempts 1, as "", answer "to deferred", error "")`
 
 const eachStore = "(postgres|mysql|sqlite)"
 
