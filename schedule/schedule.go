@@ -44,6 +44,8 @@ func Set(ctx context.Context, st store.Store, tx waybill.Tx, name, key, spec str
 
 // Delete ends the schedule of a key, as part of your transaction. Once you have committed, nothing more fires for it, not
 // even a time that was already due. Events that have fired are still delivered. A key without a schedule is not an error.
+//
+// On PostgreSQL at SERIALIZABLE, Delete leaves a key that was created after your transaction's first query.
 func Delete(ctx context.Context, st store.Store, tx waybill.Tx, name, key string) error {
 	return describe("delete", name, key, feature.DeleteKey(ctx, st, tx, name, key))
 }

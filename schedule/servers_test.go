@@ -44,6 +44,21 @@ func TestSerializableEditsOfDifferentKeysDoNotConflict(t *testing.T) {
 	})
 }
 
+func TestSerializableDeletesOfMissingKeysDoNotConflict(t *testing.T) {
+	onPostgres(t, func(b *testBundle) {
+		ctx := b.Context()
+		var all []pgx.Tx
+		for _, key := range []string{"a", "b"} {
+			tx, err := b.db.Pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.Serializable})
+			b.must(err)
+			b.Cleanup(func() { _ = tx.Rollback(context.Background()) })
+			b.must(schedule.Delete(ctx, b.app, tx, "report", key))
+			all = append(all, tx)
+		}
+		b.must(errors.Join(all[0].Commit(ctx), all[1].Commit(ctx)))
+	})
+}
+
 // PostgreSQL refuses such an edit, and MySQL reads the current row.
 func TestAnOldSnapshotDoesNotRepeatATime(t *testing.T) {
 	onEachServer(t, func(b *testBundle) {
