@@ -54,7 +54,7 @@ func CheckKey(key string) error {
 func parseKeySpec(text string) (*cronspec.Spec, error) {
 	spec, err := cronspec.ParseForCustomer(text)
 	if err != nil {
-		return nil, specError(text, err)
+		return nil, SpecError(text, err)
 	}
 	if first := spec.Next(time.Now()); spec.Next(first).Sub(first) < time.Minute {
 		return nil, invalid(fmt.Sprintf("the times of %.80q are less than a minute apart: use a longer interval", text))
@@ -62,8 +62,8 @@ func parseKeySpec(text string) (*cronspec.Spec, error) {
 	return spec, nil
 }
 
-// specError doesn't blame the customer for a problem of the machine.
-func specError(text string, err error) error {
+// SpecError doesn't blame the customer for a problem of the machine.
+func SpecError(text string, err error) error {
 	err = fmt.Errorf("cron expression %.80q: %w", text, err)
 	if errors.Is(err, cronspec.ErrNoZoneFiles) {
 		return err

@@ -39,7 +39,7 @@ type keyFirer struct {
 	calls     *keyCalls
 	blocked   blockedKeys
 	skips     keySkips
-	warned    warnedSpecs
+	warned    WarnedSpecs
 	receivers *entry // only checks that the events have some
 
 	pollAt      time.Time
@@ -58,7 +58,7 @@ func newKeyFirer(st store.Store, log *slog.Logger, declared keyed.Schedule) *key
 	f := &keyFirer{
 		name: declared.Name, store: st, log: log.With("schedule", declared.Name), size: firstPage,
 		calls:     newKeyCalls(declared, callsInPage),
-		warned:    warnedSpecs{},
+		warned:    WarnedSpecs{},
 		receivers: newEntry(st, log, waybill.Schedule{Name: declared.Name}),
 	}
 	f.skips.log = f.log

@@ -23,3 +23,12 @@ var listSQLite = listStatements{
 	},
 	lastFired: `SELECT max(fired_for) FROM (SELECT fired_for` + sqliteKeys + ` ORDER BY key LIMIT @counted)`,
 }
+
+// SQLiteLists returns the statements by name, for the test of their plans.
+func SQLiteLists() map[string]string {
+	return map[string]string{
+		"all": listSQLite.all, "last": listSQLite.lastFired,
+		"count failing": listSQLite.failing.candidates, "failing": listSQLite.failing.sorted,
+		"count overdue": listSQLite.overdue.candidates, "overdue": listSQLite.overdue.sorted,
+	}
+}

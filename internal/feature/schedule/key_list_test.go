@@ -29,7 +29,7 @@ func TestSQLiteListsKeysFromItsIndexes(t *testing.T) {
 			"count overdue": due,
 			"overdue":       due + `; SCAN \(subquery`,
 		} {
-			text, args := schedule.SQLiteLists[name], []any{}
+			text, args := schedule.SQLiteLists()[name], []any{}
 			for _, parameter := range []string{"schedule", "until", "counted", "after", "limit"} {
 				args = append(args, sql.Named(parameter, 1))
 			}

@@ -120,7 +120,7 @@ func (p *keyPage) plan(ctx context.Context, rows []KeyRow, pause Command, wait t
 		steps = append(steps, s)
 		err := s.findTimes(specs, p.now, paused)
 		if err == nil {
-			p.warned.warnOnce(p.log, row.Key, specs[row.Spec])
+			p.warned.WarnOnce(p.log, row.Key, specs[row.Spec])
 		}
 		switch {
 		case err != nil:

@@ -9,12 +9,12 @@ import (
 // maxWarnedSpecs limits the log and the memory, because customers can write any number of expressions.
 const maxWarnedSpecs = 100
 
-// warnedSpecs has the expressions of keys, such as "*/90 * * * *", about which a relay has warned. Set can't do that,
+// WarnedSpecs has the expressions of keys, such as "*/90 * * * *", about which a relay has warned. Set can't do that,
 // because a store doesn't have a log, and it can't refuse them, because programs already use them.
-type warnedSpecs map[string]bool
+type WarnedSpecs map[string]bool
 
-// warnOnce names the first key that it sees with each expression.
-func (w warnedSpecs) warnOnce(log *slog.Logger, key string, spec *cronspec.Spec) {
+// WarnOnce names the first key that it sees with each expression.
+func (w WarnedSpecs) WarnOnce(log *slog.Logger, key string, spec *cronspec.Spec) {
 	if w[spec.String()] || len(w) >= maxWarnedSpecs {
 		return
 	}
