@@ -412,6 +412,18 @@ func TestPruneDeletesFullBalances(t *testing.T) {
 	})
 }
 
+// A deleted balance would come back with its whole burst.
+func TestPruneKeepsABalanceThatIsStillRefilling(t *testing.T) {
+	slow := waybill.Limit{Rate: 1, Per: time.Minute, Burst: 5}
+	onEachStore(t, threeWith(waybill.Flow{Limit: slow}).registry(), func(b *testBundle) {
+		b.fireFor("a", "", 5)
+		b.plays(2, "a", runs{"a": 5})
+		must(b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Hour}))(b.T)
+		b.fireFor("b", "", 5)
+		b.plays(1, "b", runs{"b": 2})
+	})
+}
+
 var unshared = members{
 	"plain": {}, "limited": {Limit: eachMinute}, "keyed": {Key: byPayload, Ordered: true, PerKey: eachMinute},
 }
