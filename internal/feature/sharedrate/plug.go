@@ -40,16 +40,18 @@ func IsDeclared(reg *waybill.Registry) bool { return slices.ContainsFunc(reg.Rec
 
 // Check returns ready.Busy if some of the receivers have to wait for a migration.
 func Check(db sqldb.Tables, receivers []*waybill.Receiver) error {
-	if i := slices.IndexFunc(receivers, IsMember); i >= 0 && !db.Knows(Table) {
-		return ready.Busy{Err: TooOldFor(receivers[i].Key)}
+	first := slices.IndexFunc(receivers, IsMember)
+	if first < 0 || db.Knows(Table) {
+		return nil
 	}
-	return nil
+	return ready.Busy{Err: TooOldFor(receivers[first].Key)}
 }
 
 const checkEvery = 2 * time.Second
 
 func awaitMigration(relay plug.Relay) plug.Service {
-	db, receivers := port.Of(relay.Store).Tables(), relay.Store.Info().Registry.Receivers(relay.Lane)
+	db := port.Of(relay.Store).Tables()
+	receivers := relay.Store.Info().Registry.Receivers(relay.Lane)
 	if db == nil || !slices.ContainsFunc(receivers, IsMember) {
 		return plug.Service{}
 	}
@@ -59,7 +61,8 @@ func awaitMigration(relay plug.Relay) plug.Service {
 		if err != nil { // the relay reports an outage itself
 			return
 		}
-		if wasTooOld := isTooOld.Swap(!exists); !exists && !wasTooOld {
+		wasTooOld := isTooOld.Swap(!exists)
+		if !exists && !wasTooOld {
 			relay.LaneLog().Error("receivers with a shared rate are waiting for a migration", "error", Check(db, receivers))
 		}
 	}
@@ -72,8 +75,11 @@ func awaitMigration(relay plug.Relay) plug.Service {
 			}
 		},
 		Describe: func(state *store.QueueState) {
+			if !isTooOld.Load() || db.Knows(Table) {
+				return
+			}
 			for _, r := range receivers {
-				if IsMember(r) && isTooOld.Load() && !db.Knows(Table) {
+				if IsMember(r) {
 					state.AwaitingMigration = append(state.AwaitingMigration, r.Key)
 				}
 			}

@@ -49,9 +49,11 @@ func pruneInMySQL(ctx context.Context, tx sqldb.Writer) error {
 	}
 	// A migration can't add grants here, and the prunes of a program that shares no rate have to keep working. Relays
 	// that do share one don't start without the grants.
-	if err := tx.Write(ctx, lock); sqldb.IsDenied(err) {
+	err := tx.Write(ctx, lock)
+	if sqldb.IsDenied(err) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	var deletes []sqldb.Statement

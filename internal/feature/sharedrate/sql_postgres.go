@@ -33,8 +33,10 @@ SELECT held_at, free, LEAST(free_at, now() + (statement_timestamp() - transactio
 		var keys, at, fullAt []time.Time
 		var free []float64
 		for _, b := range balances {
-			keys, free = append(keys, b.Key.Time()), append(free, b.Free)
-			at, fullAt = append(at, b.At), append(fullAt, b.FullAt)
+			keys = append(keys, b.Key.Time())
+			free = append(free, b.Free)
+			at = append(at, b.At)
+			fullAt = append(fullAt, b.FullAt)
 		}
 		return []sqldb.Statement{sqldb.Exec(`
 INSERT INTO waybill.shared_rate (name, held_at, free, free_at, full_at)

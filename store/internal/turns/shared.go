@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/limit"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
@@ -42,6 +43,29 @@ func balancesOf(keys []stored.Key, rows []sharedrate.Balance) map[stored.Key]*ba
 	return all
 }
 
+// refill moves the balance to the present.
+func (b *balance) refill(now time.Time, l limit.Limit) {
+	elapsed := max(now.Sub(b.At), 0)
+	b.Free += elapsed.Seconds() * l.Rate
+	b.At = clock.Latest(b.At, now)
+	if !b.FullAt.After(now) { // the debt was paid off, at a rate that may have been lowered since
+		b.Free = max(b.Free, 0)
+	}
+	b.Free = min(b.Free, float64(l.Size()))
+}
+
+func (b *balance) take(runs int) {
+	b.Free -= float64(runs)
+	b.changed = true
+}
+
+func (b *balance) giveBack(runs int) {
+	if runs > 0 {
+		b.Free += float64(runs)
+		b.changed = true
+	}
+}
+
 // withoutMembers leaves out the receivers that would have to run without their shared rate on older tables. They don't
 // declare their rules either, because older relays would give each of them the whole rate.
 func (rs *Receivers) withoutMembers(names []string) []string {
@@ -54,19 +78,22 @@ func (rs *Receivers) withoutMembers(names []string) []string {
 // The stored name comes first, because a relay applies the stored rates even if it was started before they were shared.
 // This program's name covers the moment in which a relay of release 0.12.0 has rewritten the rules without it.
 func (c *claim) lockShared() (locked bool, err error) {
-	if c.sharedRate = cmp.Or(c.rules.SharedRate, flow.Declared(&c.declared).SharedRate); c.sharedRate == "" {
+	c.sharedRate = cmp.Or(c.rules.SharedRate, flow.Declared(&c.declared).SharedRate)
+	if c.sharedRate == "" {
 		return true, nil
 	}
 	var rows []sharedrate.Balance
 	whole := []stored.Key{stored.OwnKey}
-	locked, err = c.tables.LockShared(c.sharedRate, sharedrate.Read(c.db, &rows, c.sharedRate, whole))
+	read := sharedrate.Read(c.db, &rows, c.sharedRate, whole)
+	locked, err = c.tables.LockShared(c.sharedRate, read)
 	c.all.shared = balancesOf(whole, rows)[stored.OwnKey]
 	return locked, err
 }
 
 // readWithBalances is Tables.Read that also gives keys their balances, if they can have a shared rate.
 func (c *claim) readWithBalances(query Query, keys []*key) (Found, error) {
-	if c.sharedRate == "" || (c.rules.PerKey.Rate == 0 && !c.rules.PerKeySettings) {
+	keysCanHaveRates := c.rules.PerKey.Rate != 0 || c.rules.PerKeySettings
+	if c.sharedRate == "" || !keysCanHaveRates {
 		return c.tables.Read(query)
 	}
 	var wanted []stored.Key
@@ -121,17 +148,15 @@ func (c *claim) keepBalances() {
 // refillShared moves the balance to the present, and gives it back the rows that were released without a run.
 func (a *allowance) refillShared(released int) {
 	if a.shared == nil || a.limit.Rate == 0 {
-		a.shared, a.Reserved = nil, flowrows.Reservation{}
+		a.shared = nil
+		a.Reserved = flowrows.Reservation{}
 		return
 	}
 	// What was reserved at a high rate could take hours to run, or to pay off, after the rate has been lowered.
-	b, excess := a.shared, max(a.Reserved.Runs-a.batch(), 0)
+	excess := max(a.Reserved.Runs-a.batch(), 0)
 	a.Reserved.Runs -= excess
-	b.Free += float64(released+excess) + max(a.now.Sub(b.At).Seconds(), 0)*a.limit.Rate
-	if !b.FullAt.After(a.now) {
-		b.Free = max(b.Free, 0)
-	}
-	b.Free, b.At, b.changed = min(b.Free, float64(a.limit.Size())), clock.Latest(b.At, a.now), released+excess > 0
+	a.shared.giveBack(released + excess)
+	a.shared.refill(a.now, a.limit) // comes last, because it caps the balance at one burst
 	if a.Reserved.Runs > 0 { // the rate may have been raised, or the clock set back
 		a.Reserved.At = clock.EarliestSet(a.Reserved.At, a.sharedReaches(0))
 	}
@@ -159,7 +184,8 @@ func (a *allowance) sharedRoom() int {
 		return math.MaxInt
 	}
 	const rounding = 1e-6
-	return a.dueReserved() + max(int(a.shared.Free+rounding), 0)
+	free := max(int(a.shared.Free+rounding), 0)
+	return a.dueReserved() + free
 }
 
 func (a *allowance) spendShared() {
@@ -170,8 +196,7 @@ func (a *allowance) spendShared() {
 	case a.dueReserved() == 1:
 		a.Reserved = flowrows.Reservation{}
 	default:
-		a.shared.Free--
-		a.shared.changed = true
+		a.shared.take(1)
 	}
 }
 
@@ -182,8 +207,7 @@ func (a *allowance) waitsForShared() bool { return a.sharedRoom() == 0 && a.ownR
 func (a *allowance) reserve() time.Time {
 	if a.Reserved.Runs == 0 {
 		runs := min(a.batch(), a.ownRoom())
-		a.shared.Free -= float64(runs)
-		a.shared.changed = true
+		a.shared.take(runs)
 		a.Reserved = flowrows.Reservation{Runs: runs, At: a.sharedReaches(0)}
 	}
 	return a.Reserved.At
