@@ -97,6 +97,12 @@ func behindPgBouncer(t *testing.T) (b *testBundle, through string) {
 func TestStoreBehindPgBouncer(t *testing.T) {
 	services.Repeat(t)
 	t.Parallel()
+	for name, wrap := range eachTake {
+		t.Run(name, func(t *testing.T) { storeBehindPgBouncer(t, wrap) })
+	}
+}
+
+func storeBehindPgBouncer(t *testing.T, wrap func(storetest.Harness) storetest.Harness) {
 	_, through := behindPgBouncer(t)
 	var pools []*pgxpool.Pool
 	for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeCacheDescribe, pgx.QueryExecModeExec, pgx.QueryExecModeSimpleProtocol} {
@@ -109,7 +115,7 @@ func TestStoreBehindPgBouncer(t *testing.T) {
 		pool := pools[int(tests.Add(1))%len(pools)]
 		harness := newHarness(t, pool, reg, free.take(t, pool))
 		harness.NoNotifications = true
-		return harness
+		return wrap(harness)
 	}, "ClaimInTransaction", "ExpiredInTransaction", "ReleaseInTransaction", "ExtendInTransaction", "Together", "Races")
 }
 
