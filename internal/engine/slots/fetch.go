@@ -7,10 +7,13 @@ import (
 )
 
 const (
-	// moment is how long a lane may stand still before it hands back the messages that it has fetched in vain.
-	moment = 250 * time.Millisecond
-	// quickAfter is how many messages have to pass through a lane, each within a moment, before it fetches ahead.
+	// quickTime is how soon a message has to leave its slot to count as quick, and how soon the next one has to follow.
+	quickTime = 250 * time.Millisecond
+	// quickAfter is how many quick messages in a row make a lane fetch ahead.
 	quickAfter = 8
+	// handBackAfter is how long a lane may stand still before it hands back the messages that it has fetched in vain. If
+	// it were shorter, a lane that is still quick would hand back what it has just fetched ahead.
+	handBackAfter = quickTime
 )
 
 // Room returns how many more messages a lane's consumer should fetch while it holds that many, including those that run.
@@ -24,10 +27,12 @@ func (s *Slots) Room(lane string, held int) (n int, isQuick bool) {
 		return 0, false
 	}
 	most := l.running + s.startable(l)
-	if isQuick = s.isQuick(l); isQuick { // otherwise each slot would be idle during a fetch
+	isQuick = s.isQuick(l)
+	if isQuick { // otherwise each slot would be idle during a fetch
 		most *= 2
 	}
-	return most - max(held, l.held()+len(l.fetched)), isQuick // with a fallback queue, the lane has two consumers
+	heldByLane := l.held() + len(l.fetched) // with a fallback queue, that includes the messages of a second consumer
+	return most - max(held, heldByLane), isQuick
 }
 
 // SetCutOff says whether the worker has lost its database. No lane has room until that is back.
@@ -66,28 +71,33 @@ func (s *Slots) announce() {
 }
 
 func (s *Slots) isQuick(l *lane) bool {
-	return l.quickOnes >= quickAfter && s.since(l.quickAt) < moment
+	return l.quickOnes >= quickAfter && s.since(l.quickAt) < quickTime
 }
 
 // noteLeft takes note of a message that has held a slot since a time.
 func (s *Slots) noteLeft(l *lane, since time.Time) {
 	held := s.since(since)
 	l.turnAt = s.now.Add(held)
-	if held >= moment {
+	if held >= quickTime {
 		return
 	}
-	if s.since(l.quickAt) >= moment {
+	if s.since(l.quickAt) >= quickTime {
 		l.quickOnes = 0
 	}
-	l.quickOnes, l.quickAt = min(l.quickOnes+1, quickAfter), s.now
+	l.quickOnes = min(l.quickOnes+1, quickAfter)
+	l.quickAt = s.now
 }
 
 // startable returns how many more runs a lane could start, including those of its takes. Since no fetched message stands
 // in line for a slot, this is also where lanes get equal parts.
 func (s *Slots) startable(l *lane) int {
-	return sort.Search(s.PerLane()-l.running, func(n int) bool {
-		return !s.roomOf(l, n, s.borrowable(l, n)-s.reservedForOthers(l, n)).fitsAnyMessage()
-	})
+	room := s.roomOf(l)
+	isFullAfter := func(takes int) bool {
+		borrowed := s.borrowable(l, takes)
+		reserved := s.reservedForOthers(l, takes)
+		return !room.afterTakes(takes).with(borrowed).without(reserved).fitsAnyMessage()
+	}
+	return sort.Search(s.PerLane()-l.running, isFullAfter)
 }
 
 // mayGrant reports whether a lane's next fetched message gets a slot. A lane without a gate always has a message ready, so
@@ -96,15 +106,19 @@ func (s *Slots) mayGrant(l *lane) bool {
 	if l.hasGate || s.isQuick(l) {
 		return s.mayTake(l)
 	}
-	return s.roomOf(l, l.taking, -s.reservedForOthers(l, l.taking)).fitsAnyMessage()
+	reserved := s.reservedForOthers(l, l.taking)
+	return s.roomOf(l).afterTakes(l.taking).without(reserved).fitsAnyMessage()
 }
 
-// lead returns how many more slots than another lane a lane holds once it has started n further runs.
-func (s *Slots) lead(l, other *lane, n int) int { return s.weight(l) - l.taking + n - s.weight(other) }
+// lead returns how many more slots than another lane a lane holds if it has that number of takes.
+func (s *Slots) lead(l, other *lane, takes int) int {
+	ofRuns := s.weight(l) - l.taking
+	return ofRuns + takes - s.weight(other)
+}
 
 // borrowable counts on one slot of a quick lane that holds more, because that lane never leaves one free.
-func (s *Slots) borrowable(l *lane, n int) int {
-	lends := func(other *lane) bool { return other != l && s.isQuick(other) && s.lead(l, other, n) < 0 }
+func (s *Slots) borrowable(l *lane, takes int) int {
+	lends := func(other *lane) bool { return other != l && s.isQuick(other) && s.lead(l, other, takes) < 0 }
 	if slices.ContainsFunc(s.lanes, lends) {
 		return 1
 	}
@@ -113,12 +127,12 @@ func (s *Slots) borrowable(l *lane, n int) int {
 
 // reservedForOthers returns how many free slots a lane leaves to lanes with a backlog, so that they can catch up with it.
 // For example, a lane that holds 6 slots leaves 3 to one that holds 3, and a fourth if it is that lane's turn.
-func (s *Slots) reservedForOthers(l *lane, n int) (reserved int) {
+func (s *Slots) reservedForOthers(l *lane, takes int) (reserved int) {
 	for _, other := range s.queues {
 		if other == l || !s.lacksSlots(other) {
 			continue
 		}
-		lead := s.lead(l, other, n)
+		lead := s.lead(l, other, takes)
 		if other.turnAt.Before(l.turnAt) {
 			lead++
 		}
@@ -130,11 +144,14 @@ func (s *Slots) reservedForOthers(l *lane, n int) (reserved int) {
 // lacksSlots reports whether a lane has a backlog, and could start more of it. If its keys have runs, it needs two free
 // slots for that, because those keys can't use the last one.
 func (s *Slots) lacksSlots(l *lane) bool {
-	extra := 0
-	if slices.ContainsFunc(l.receivers, func(r *receiver) bool { return len(r.keys) > 0 }) {
-		extra = 1
+	if l.backlogTicks == 0 {
+		return false
 	}
-	return l.backlog > 0 && s.roomOf(l, l.taking, extra).fitsAnyMessage()
+	room := s.roomOf(l).afterTakes(l.taking)
+	if slices.ContainsFunc(l.receivers, (*receiver).hasBusyKeys) {
+		room = room.with(1)
+	}
+	return room.fitsAnyMessage()
 }
 
 // IsSurplus reports whether a message should go to another worker, because the room that it was fetched for is gone. That
@@ -143,13 +160,16 @@ func (s *Slots) IsSurplus(t *Ticket) bool {
 	s.lock()
 	defer s.mu.Unlock()
 	s.assign() // a party may have become slow
-	if t.needs != PromptSlot || t.holds || s.alone != nil {
+	mayBeHandedBack := t.needs == PromptSlot && !t.holds
+	if !mayBeHandedBack || s.alone != nil {
 		return false
 	}
-	if l := t.lane; l.taking > 0 || s.hasJustGotASlot(l) || s.startable(l) > 0 {
+	laneIsMoving := t.lane.taking > 0 || s.hasJustGotASlot(t.lane)
+	if laneIsMoving || s.startable(t.lane) > 0 {
 		return false
 	}
-	return s.since(t.arrived) >= moment || !slices.ContainsFunc(s.queues, s.hasJustGotASlot)
+	workerIsMoving := slices.ContainsFunc(s.queues, s.hasJustGotASlot)
+	return !workerIsMoving || s.since(t.arrived) >= handBackAfter
 }
 
-func (s *Slots) hasJustGotASlot(l *lane) bool { return s.since(l.grantedAt) < moment }
+func (s *Slots) hasJustGotASlot(l *lane) bool { return s.since(l.grantedAt) < handBackAfter }

@@ -24,7 +24,8 @@ type Full struct {
 
 // findFull returns nil if a delivery has room.
 func (s *Slots) findFull(r *receiver, name string) *Full {
-	room, key := s.roomOf(r.lane, 0, 0), r.keys[name]
+	room := s.roomOf(r.lane)
+	key := r.keys[name]
 	switch {
 	case !room.fitsReceiver(r):
 		return s.describe(r, &r.party, s.isSlow(&r.party))
@@ -34,8 +35,10 @@ func (s *Slots) findFull(r *receiver, name string) *Full {
 		return s.describe(r, key, true)
 	}
 	// Another worker may soon have room, unless the key hangs.
-	full := s.describe(r, key, s.since(key.passedAt) < share.BlockingRun)
-	full.Length = min(full.Length, max(ReadEvery, s.since(key.began)-share.LongRun))
+	wasJustPassed := s.since(key.passedAt) < share.BlockingRun
+	full := s.describe(r, key, wasJustPassed)
+	hangsFor := s.since(key.began) - share.LongRun
+	full.Length = min(full.Length, max(ReadEvery, hangsFor))
 	return full
 }
 
@@ -74,7 +77,8 @@ func (s *Slots) Relieve(ctx context.Context, full *Full) Relief {
 
 // othersWait reports whether other receivers of the same lane may have queued or due deliveries.
 func (s *Slots) othersWait(ctx context.Context, r *receiver) bool {
-	for name := range s.world.Read(ctx, []string{r.lane.name})[0].Waiting {
+	found := s.world.Read(ctx, []string{r.lane.name})[0]
+	for name := range found.Waiting {
 		if s.receivers[name] != r {
 			return ctx.Err() == nil
 		}

@@ -13,23 +13,22 @@ import (
 type room struct {
 	*Slots
 	lane          *lane
-	before        int  // takes that may start a run of the same party first
-	left          int  // slots after these takes, without the spare slot of idle lanes
+	available     int  // slots that are free, or that the lane uses for takes
+	takes         int  // that come first, and may each start a run of the same party
+	otherLaneIdle bool // so it gets a spare slot
 	declared      int  // receivers of all queues
 	idleReceivers int  // of busy lanes, as far as they get a spare slot
 	otherKeys     bool // a key of another lane has a run, so its idle neighbours get a spare slot
 }
 
-// roomOf assumes that the worker has extra more free slots than it has.
-func (s *Slots) roomOf(l *lane, before, extra int) room {
-	room := room{Slots: s, lane: l, before: before, left: s.free() + extra + l.taking - before}
+// roomOf returns the room that a lane has before any of its takes starts a run.
+func (s *Slots) roomOf(l *lane) room {
+	room := room{Slots: s, lane: l, available: s.free() + l.taking}
 	if l == s.direct {
 		return room
 	}
 	isIdle := func(other *lane) bool { return other != l && other.held() == 0 }
-	if l.running+before > 0 && slices.ContainsFunc(s.queues, isIdle) {
-		room.left--
-	}
+	room.otherLaneIdle = slices.ContainsFunc(s.queues, isIdle)
 	for _, other := range s.queues {
 		room.declared += len(other.receivers)
 		isBusy := other == l || other.running > 0
@@ -37,7 +36,7 @@ func (s *Slots) roomOf(l *lane, before, extra int) room {
 			if isBusy && s.getsSpare(r) {
 				room.idleReceivers++
 			}
-			if other != l && len(r.keys) > 0 {
+			if other != l && r.hasBusyKeys() {
 				room.otherKeys = true
 			}
 		}
@@ -45,12 +44,37 @@ func (s *Slots) roomOf(l *lane, before, extra int) room {
 	return room
 }
 
+// afterTakes returns the room that remains once n takes have started their runs.
+func (room room) afterTakes(n int) room {
+	room.takes = n
+	return room
+}
+
+// with assumes that the worker has more free slots than it has.
+func (room room) with(extra int) room {
+	room.available += extra
+	return room
+}
+
+// without keeps some free slots from the lane.
+func (room room) without(reserved int) room { return room.with(-reserved) }
+
+// left returns the slots that remain after the takes, not counting the spare slot of idle lanes.
+func (room room) left() int {
+	left := room.available - room.takes
+	isBusy := room.lane.running+room.takes > 0
+	if isBusy && room.otherLaneIdle {
+		left--
+	}
+	return left
+}
+
 func (s *Slots) getsSpare(r *receiver) bool {
 	return r.count == 0 && share.GetsSpare(s.size, s.since(r.ended))
 }
 
 // mayTake reports whether a lane has room for one more message.
-func (s *Slots) mayTake(l *lane) bool { return s.roomOf(l, l.taking, 0).fitsAnyMessage() }
+func (s *Slots) mayTake(l *lane) bool { return s.roomOf(l).afterTakes(l.taking).fitsAnyMessage() }
 
 // fitsAnyMessage is false while a party of the lane is full, because the message may be its own, and a row that has been
 // taken must not wait. The exception is a party that the lane has decided to pass.
@@ -59,13 +83,17 @@ func (room room) fitsAnyMessage() bool { return room.fitsAllExcept(room.hasPasse
 // hasPassed doesn't wait for the watch if a slow key's messages have been fetched anyway, or if a slow receiver has just
 // been paused for the others.
 func (room room) hasPassed(p *party) bool {
-	isKnown := (p.isKey && !room.lane.hasGate) || room.now.Before(p.contestedUntil)
-	return !p.passedAt.IsZero() || (isKnown && room.isSlow(p))
+	if !p.passedAt.IsZero() {
+		return true
+	}
+	isFetchedAnyway := p.isKey && !room.lane.hasGate
+	isContested := room.now.Before(p.contestedUntil)
+	return (isFetchedAnyway || isContested) && room.isSlow(p)
 }
 
 // fitsAllExcept reports whether some party of the lane has room, and every other one has room too or is excepted.
 func (room room) fitsAllExcept(isExcepted func(*party) bool) bool {
-	if room.left <= 0 && !room.unlimited {
+	if room.left() <= 0 && !room.unlimited {
 		return false
 	}
 	anyFits := room.lane == room.direct
@@ -86,19 +114,21 @@ func (room room) fitsAllExcept(isExcepted func(*party) bool) bool {
 
 // fitsReceiver reports whether a receiver may start a run. With keys, that is a run of a key without one.
 func (room room) fitsReceiver(r *receiver) bool {
-	held := r.count + room.before
 	switch {
 	case r.lane == room.direct:
 		return true
 	case r.keys != nil:
 		return room.fitsKey(r, 0)
 	}
-	return share.AllowsReceiver(held, share.Usable(held, room.freeFor(r), room.otherKeys), room.size, room.declared)
+	held := r.count + room.takes
+	usable := share.Usable(held, room.freeFor(r), room.otherKeys)
+	return share.AllowsReceiver(held, usable, room.size, room.declared)
 }
 
 // fitsKey reports whether a key with that number of runs may start another.
 func (room room) fitsKey(r *receiver, held int) bool {
-	return share.AllowsKey(held+room.before, room.freeFor(r), room.PerLane(), room.declared > len(room.queues))
+	anyLaneIsShared := room.declared > len(room.queues)
+	return share.AllowsKey(held+room.takes, room.freeFor(r), room.PerLane(), anyLaneIsShared)
 }
 
 // freeFor returns the slots that a receiver may use now.
@@ -107,7 +137,8 @@ func (room room) freeFor(r *receiver) int {
 	if room.getsSpare(r) {
 		idleOthers--
 	}
-	return share.Usable(r.count+room.before, room.left, idleOthers > 0 || room.crowdsOut(r))
+	leavesSpare := idleOthers > 0 || room.crowdsOut(r)
+	return share.Usable(r.count+room.takes, room.left(), leavesSpare)
 }
 
 // crowdsOut reports whether long runs hold most slots alongside a busy receiver with much shorter runs. That one
@@ -119,11 +150,14 @@ func (s *Slots) crowdsOut(r *receiver) bool {
 	})
 }
 
-// standsStill reports whether a party has runs, but hasn't started one for a moment.
+// standsStill reports whether a party has runs, but hasn't started one for share.SlowAfter.
 func (s *Slots) standsStill(p *party) bool { return p.count > 0 && s.since(p.began) >= share.SlowAfter }
 
 // isSlow reports whether a full party may be delayed or paused. It asks for more of a receiver than of a key, because
 // the slots of a paused receiver can become idle.
 func (s *Slots) isSlow(p *party) bool {
-	return s.standsStill(p) && (p.isKey || s.since(p.began) >= share.BlocksFor(p.took))
+	if !s.standsStill(p) {
+		return false
+	}
+	return p.isKey || s.since(p.began) >= share.BlocksFor(p.took)
 }

@@ -179,11 +179,11 @@ type lane struct {
 	hasGate   bool      // its consumer asks how much to fetch
 	grantedAt time.Time // its last slot
 	turnAt    time.Time // decides between lanes that hold as many slots; the longer its last run, the later
-	quickOnes int       // messages in a row that have left within a moment
+	quickOnes int       // messages in a row that have left within quickTime
 	quickAt   time.Time // when the last of them left
 
-	reading *reading // the latest, or nil
-	backlog int      // for how many more ticks other lanes assume that its messages wait, and leave it its part
+	reading      *reading // the latest, or nil
+	backlogTicks int      // for how many more ticks other lanes assume that its messages wait, and leave it its part
 }
 
 func (l *lane) held() int { return l.taking + l.running }
@@ -194,6 +194,8 @@ type receiver struct {
 	lane *lane
 	keys map[string]*party // those with a run; nil for a receiver without keys
 }
+
+func (r *receiver) hasBusyKeys() bool { return len(r.keys) > 0 }
 
 // A party is a receiver or a key, with its runs.
 type party struct {
@@ -207,10 +209,13 @@ type party struct {
 
 func (p *party) begin(now time.Time) {
 	p.count++
-	p.began, p.passedAt = now, time.Time{}
+	p.began = now
+	p.passedAt = time.Time{}
 }
 
 func (p *party) end(began, now time.Time) {
 	p.count--
-	p.ended, p.took, p.passedAt = now, now.Sub(began), time.Time{}
+	p.ended = now
+	p.took = now.Sub(began)
+	p.passedAt = time.Time{}
 }

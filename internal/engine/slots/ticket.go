@@ -177,8 +177,9 @@ func (s *Slots) comesBefore(t, other *Ticket) bool {
 	if other == nil {
 		return true
 	}
-	if mine, others := s.weight(t.lane), s.weight(other.lane); mine != others {
-		return mine < others
+	lead := s.weight(t.lane) - s.weight(other.lane)
+	if lead != 0 {
+		return lead < 0
 	}
 	return t.arrived.Before(other.arrived)
 }
@@ -186,7 +187,8 @@ func (s *Slots) comesBefore(t, other *Ticket) bool {
 // weight is the slots that a lane holds, with a discount for keys that hang: the first two count as 0 slots, and each
 // further one as 1. Otherwise the healthy keys of the lane would lose each free slot to other lanes.
 func (s *Slots) weight(l *lane) int {
-	weight, hanging := l.held(), 0
+	weight := l.held()
+	hanging := 0
 	for _, r := range l.receivers {
 		for _, key := range r.keys {
 			if s.since(key.began) >= share.BlockingRun {

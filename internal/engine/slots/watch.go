@@ -73,14 +73,14 @@ func (s *Slots) findHeldUp() (heldUp []*lane, unread []string) {
 		switch {
 		case s.isIdle(l):
 		case s.startable(l) > l.taking:
-			l.backlog = max(0, l.backlog-1)
+			l.backlogTicks = max(0, l.backlogTicks-1)
 		case s.waitsForOtherLanes(l), s.waitsForFullParty(l):
 			heldUp = append(heldUp, l)
 			if !s.isCurrent(l.reading) {
 				unread = append(unread, l.name)
 			}
 		}
-		if l.held() > 0 || l.backlog > 0 {
+		if l.held() > 0 || l.backlogTicks > 0 {
 			s.used.Send()
 		}
 	}
@@ -92,7 +92,7 @@ func (s *Slots) isIdle(l *lane) bool {
 	if !l.hasGate && len(l.fetched) == 0 {
 		return true
 	}
-	return l.backlog == 0 && s.free() == s.size
+	return l.backlogTicks == 0 && s.free() == s.size
 }
 
 // waitsForOtherLanes is for a lane without room. It is false if the lane's messages stand in line anyway.
@@ -103,7 +103,10 @@ func (s *Slots) waitsForOtherLanes(l *lane) bool {
 
 // waitsForFullParty reports whether a lane would have room if it passed its parties that stand still.
 func (s *Slots) waitsForFullParty(l *lane) bool {
-	return l.taking == 0 && !s.mayTake(l) && s.roomOf(l, 0, 0).fitsAllExcept(s.standsStill)
+	if l.taking > 0 || s.mayTake(l) {
+		return false
+	}
+	return s.roomOf(l).fitsAllExcept(s.standsStill)
 }
 
 // isCurrent is false at once if the next tick has to show whether work is stuck.
@@ -132,19 +135,23 @@ func (s *Slots) conclude(next Reading, last *reading) *reading {
 // its full parties. A receiver with a backlog is only passed once it is slow enough to be paused, because its messages
 // would just go to the back of the queue.
 func (s *Slots) makeWay(l *lane) {
-	found, room := l.reading, s.roomOf(l, 0, 0)
-	l.backlog = 0
+	found := l.reading
+	l.backlogTicks = 0
 	if found == nil || !found.isStuck {
 		return
 	}
 	if l.hasGate && len(found.waiting) > 0 {
-		l.backlog = offerTicks
+		l.backlogTicks = offerTicks
 	}
-	if worthPassing := room.fitsWorkOf(found) || s.hoards(l, found); !worthPassing || !s.waitsForFullParty(l) {
+	room := s.roomOf(l)
+	worthPassing := room.fitsWorkOf(found) || s.hoards(l, found)
+	if !worthPassing || !s.waitsForFullParty(l) {
 		return
 	}
 	for _, r := range l.receivers {
-		if _, waits := found.waiting[r]; !room.fitsReceiver(r) && (s.isSlow(&r.party) || !waits) {
+		_, hasBacklog := found.waiting[r]
+		mayBePassed := !hasBacklog || s.isSlow(&r.party)
+		if !room.fitsReceiver(r) && mayBePassed {
 			r.passedAt = s.now
 		}
 		for _, key := range r.keys {
@@ -160,7 +167,10 @@ func (s *Slots) makeWay(l *lane) {
 func (room room) fitsWorkOf(found *reading) bool {
 	for r, keys := range found.waiting {
 		fits := func(key string) bool { return r.keys[key] == nil || room.fitsKey(r, r.keys[key].count) }
-		if room.fitsReceiver(r) && (keys == nil || slices.ContainsFunc(keys, fits)) {
+		if !room.fitsReceiver(r) {
+			continue
+		}
+		if keys == nil || slices.ContainsFunc(keys, fits) {
 			return true
 		}
 	}
@@ -174,6 +184,9 @@ func (s *Slots) hoards(l *lane, found *reading) bool {
 		return false
 	}
 	waited := s.since(l.fetched[0].arrived)
+	if waited < share.BlockingRun {
+		return false
+	}
 	queueIsSlower := found.Queued > len(l.fetched) && waited < found.NewestWait
-	return waited >= share.BlockingRun && (s.shortLeases || !queueIsSlower)
+	return s.shortLeases || !queueIsSlower
 }
