@@ -1,40 +1,79 @@
-// Package slots decides which message gets one of a worker's slots, and how many messages each lane fetches. It starts no
-// goroutine and never waits, so a test can play thousands of situations against it in seconds.
+// Package slots decides which message gets one of a worker's slots, and how many messages each lane fetches. It starts
+// no goroutine and never waits, so a test can play thousands of situations against it in seconds.
 //
-// Two facts shape all of its rules. A run can't be interrupted, and any run can hang. And a message doesn't say which
-// receiver or key it is for, so we only find out once we have taken its row.
+// Two facts shape all of its rules. First, any run can hang, and we can't take its slot away. Second, a message doesn't
+// say which receiver or key it is for. We only find that out by taking its row, and then the run has to start at once,
+// or we have to release the row again.
 //
-// Who gets a slot (ticket.go and room.go; package share has the numbers that relays and the planner need too):
+// A lane, receiver or key is busy while it has a run in this worker, and idle otherwise. A receiver or key is full when
+// it has all the slots that it may have. The rules only count keys if several deliveries of one key can run at once.
 //
-//  1. A free slot goes to the lane that is using the fewest, among those whose work is waiting. A key whose newest run
-//     has lasted a second only counts as one slot, and the first two such keys don't count at all.
-//  2. A busy lane leaves one slot free while another lane has nothing running.
-//  3. A busy receiver leaves one slot free while another receiver has nothing running. Unless it has keys, it holds at
-//     most all slots but two if the worker has three or more receivers. With fewer than 8 slots, it only leaves one, and
-//     only for a receiver that has run in the last minute.
-//  4. A busy key leaves one slot free for other keys, and holds at most all of its lane's slots but two if there are 5
-//     or more. That is one slot less if any lane has several receivers. Busy receivers without keys in other lanes leave
-//     a slot for those keys too, so a backlog with ever new keys can get more than its part.
-//  5. A delivery that has to run alone gets all slots, and nothing else starts while it waits for them.
+// # Who gets a slot
 //
-// How much a lane fetches (fetch.go):
+// These rules are in ticket.go and room.go. Package share has the numbers that relays and the planner need too.
 //
-//  6. A lane only fetches as many messages as it could start whoever they are for, because a message that waits here is
-//     out of reach for other workers. So it stops fetching when one of its receivers or keys has all that it may have,
-//     and while the worker has lost its database.
-//  7. After 8 runs of under 250 ms, a lane fetches twice as many, so that its slots aren't idle during a fetch. That
-//     lasts until no such run has ended for 250 ms, whatever longer runs it has in between.
-//  8. If the room for a fetched message is gone, and its lane starts nothing for 250 ms, the message is handed back.
-//  9. An adapter that doesn't ask how much to fetch has a message waiting for every slot. Its lane still follows rule 1.
+// A lane with a backlog could win every slot that becomes free. So when several lanes have work waiting, the slot goes
+// to the one that is using the fewest.
 //
-// When a lane is held up (watch.go):
+// That alone would make a lane's healthy keys pay for its hanging ones. So a key whose newest run has lasted a second
+// counts as one slot, however many it holds, and the first two such keys of a lane don't count at all.
 //
-//  10. The worker reads that lane's state every 400 ms. Work that has waited for 100 ms shows that no other worker has
-//     room for it, and only then do the other lanes leave slots free for it, for 200 ms each.
-//  11. If that work could use a spare slot, the lane fetches again although a receiver or key is full. A key has to have
-//     stood still for 100 ms first. So has a receiver, or for a second if it has a backlog and its last run took under 5 s.
-//  12. If the message then turns out to be for the full key, its row is delayed. A full receiver is paused instead, if
-//     others of its lane have work. Both last for at most 5 seconds, and let the messages behind them through.
+// If hanging runs held all slots, none would become free for anybody else. So whoever is busy leaves a spare slot:
+//
+//   - A busy lane leaves one slot free while another lane is idle.
+//   - A busy receiver leaves one slot free while another receiver is idle. A worker with fewer than 8 slots can hardly
+//     afford that, so it only does it for an idle receiver that has run in the last minute.
+//   - A busy key always leaves one slot free, because we can't know which other keys exist. While it runs, the busy
+//     receivers without keys in other lanes leave a slot for those keys too. The price is that a backlog in which every
+//     delivery has a new key can get more than its part.
+//
+// The next one to hang would use up that spare slot. So there are also upper limits, which keep a second one free:
+//
+//   - A receiver without keys holds at most all slots but two, if the worker has at least 8 slots and 3 receivers.
+//   - A key holds at most all of its lane's slots but two, or all but one if there are fewer than 5. If any lane has
+//     several receivers, we set one slot aside for them before we count.
+//
+// A delivery that may have crashed its worker has to run alone. It gets all slots, and nothing else starts while it
+// waits for them.
+//
+// # How much a lane fetches
+//
+// These rules are in fetch.go.
+//
+// A message that waits here is out of reach for other workers. So a lane only fetches as many messages as it could
+// start, no matter which receiver or key they turn out to be for. It fetches none while one of its receivers or keys is
+// full, or while the worker has lost its database.
+//
+// With very short runs, the slots would then be idle during each fetch. So after 8 runs of under 250 ms, a lane is
+// quick, and fetches twice as many messages. It stays quick until no such run has ended for 250 ms, even if it has
+// longer runs in between.
+//
+// The room for a message can be gone when it arrives, for example because quick runs have turned slow. If its lane
+// starts nothing for 250 ms, we hand the message back, so that another worker can start it.
+//
+// Some adapters have no gate, which means that they don't ask how much to fetch. They always have a message ready, and
+// would win each free slot while the other lanes are still fetching. So we hold their messages back until the lanes
+// with a backlog have their part.
+//
+// # When a lane is held up
+//
+// These rules are in watch.go and full.go.
+//
+// A lane that isn't fetching can't see whether work is waiting in its queue. So while it has no room, the worker reads
+// its state from the database every 400 ms. Work that has waited for 100 ms shows that no other worker has room for it
+// either. Only then do we make way for it, in two ways.
+//
+// Other lanes may be holding more than their part. They then leave slots free for this lane, but only for 200 ms, in
+// case another worker gets the messages first.
+//
+// Or one full receiver or key may be stopping the lane, although the waiting work could use a spare slot. The lane then
+// passes the full one, which means that it fetches anyway. First, the full one has to go 100 ms without starting a run,
+// because it may be about to have room again. For a receiver with a backlog we wait a whole second, unless its last run
+// took 5 seconds or more.
+//
+// The next message may then be for the full receiver or key after all. If we only released its row, the relay would
+// send it again at once. So we delay the row of a full key, and we pause a full receiver if others in its lane have
+// work. Both last for at most 5 seconds, and let the messages behind them through.
 package slots
 
 import (
