@@ -156,6 +156,28 @@ func TestAQuickLaneFetchesAhead(t *testing.T) {
 	}
 }
 
+// A lane with a fallback queue has two consumers, and each only knows of the messages that it holds itself.
+func TestTwoConsumersOfALaneShareItsRoom(t *testing.T) {
+	t.Parallel()
+	queue := slots.Queue{Lane: "a", Receivers: []slots.Receiver{{Names: []string{"mail"}}}}
+	s := slots.New(slots.Config{Size: 4, Queues: []slots.Queue{queue}}, &model{})
+	wantRoom := func(when string, want int) {
+		t.Helper()
+		room, _ := s.Room("a", 0)
+		if room != want {
+			t.Errorf("%s, the second consumer has room for %d messages, want %d", when, room, want)
+		}
+	}
+	wantRoom("at first", 4)
+	ticket := s.Ask("a", slots.PromptSlot)
+	wantRoom("while the first one takes a row", 3)
+	s.Start(ticket, "mail", "")
+	wantRoom("during that run", 3)
+	s.Ask("a", slots.AllSlots)
+	s.Ask("a", slots.PromptSlot)
+	wantRoom("while another message waits for a slot", 2)
+}
+
 // The first worker gets the messages, because its runs have been quick, but only the second one can start them all.
 func TestMessagesAreHandedBackWhenQuickRunsTurnSlow(t *testing.T) {
 	t.Parallel()
