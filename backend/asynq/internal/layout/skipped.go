@@ -14,13 +14,14 @@ import (
 func (q Queue) skippedKey() string { return q.key("waybill:skipped") }
 
 // processedLua sets the variables processed, skipped and total. It starts again if someone has reset Asynq's counter.
+// A read-only user can't delete the old numbers, so pcall ignores that error, and leaves them to the next caller who can.
 const processedLua = `
 local processed = tonumber(redis.call("GET", KEYS[1])) or 0
 local stored = redis.call("HMGET", KEYS[2], "copies", "floor", "processed")
 local skipped, floor = tonumber(stored[1]) or 0, tonumber(stored[2]) or 0
 if processed < (tonumber(stored[3]) or 0) then
 	skipped, floor = 0, 0
-	redis.call("DEL", KEYS[2])
+	redis.pcall("DEL", KEYS[2])
 end
 local total = math.max(processed - skipped, floor)
 `
