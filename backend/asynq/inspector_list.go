@@ -61,19 +61,30 @@ func (i *Inspector) list(queue string, state taskrows.State, opts []asynq.ListOp
 // first merges the first n tasks of Redis and the store by their times. n can be noLimit.
 func (i *Inspector) first(
 	ctx context.Context, queue string, state taskrows.State, n int,
-) (merged []layout.Entry, err error) {
-	var rows []taskrows.Entry
-	var listed []layout.Entry
+) ([]layout.Entry, error) {
 	if state == taskrows.Completed {
-		listed, err = i.firstCompleted(ctx, queue, n)
-	} else if rows, err = i.rows.List(ctx, selection(queue, state), n); err == nil {
-		listed, err = i.firstPlain(ctx, queue, state, n, rows)
+		completed, err := i.firstCompleted(ctx, queue, n)
+		if err != nil {
+			return nil, err
+		}
+		return mergeByTime(completed, nil, n), nil
 	}
+	rows, err := i.rows.List(ctx, selection(queue, state), n)
 	if err != nil {
 		return nil, err
 	}
+	plain, err := i.firstPlain(ctx, queue, state, n, rows)
+	if err != nil {
+		return nil, err
+	}
+	return mergeByTime(plain, rows, n), nil
+}
+
+// mergeByTime returns the first n entries of two sorted lists, or all for noLimit.
+func mergeByTime(listed []layout.Entry, rows []taskrows.Entry, n int) (merged []layout.Entry) {
 	for len(merged) != n && len(listed)+len(rows) > 0 {
-		if len(listed) == 0 || (len(rows) > 0 && rows[0].At.Before(listed[0].At)) {
+		rowIsEarlier := len(rows) > 0 && len(listed) > 0 && rows[0].At.Before(listed[0].At)
+		if rowIsEarlier || len(listed) == 0 {
 			merged = append(merged, layout.Entry{Delivery: rows[0].ID, At: rows[0].At})
 			rows = rows[1:]
 		} else {
@@ -81,7 +92,7 @@ func (i *Inspector) first(
 			listed = listed[1:]
 		}
 	}
-	return merged, nil
+	return merged
 }
 
 // describeAll leaves out the tasks that have left the state since they were listed.
@@ -130,12 +141,14 @@ func isCopyOf(e layout.Entry, t *recordedTask) bool {
 func (i *Inspector) firstPlain(
 	ctx context.Context, queue string, state taskrows.State, n int, rows []taskrows.Entry,
 ) (plain []layout.Entry, err error) {
-	q, depth := i.redis.queue(queue), math.MaxInt32
 	if n == noLimit {
 		n = math.MaxInt32
 	}
+	q := i.redis.queue(queue)
+	depth := math.MaxInt32
 	if len(rows) == n { // otherwise it would search a backlog of copies to its end
-		if depth, err = q.DepthOf(ctx, layout.State(state), rows[n-1].At); err != nil {
+		depth, err = q.DepthOf(ctx, layout.State(state), rows[n-1].At)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -147,7 +160,8 @@ func (i *Inspector) firstPlain(
 func (i *Inspector) firstCompleted(ctx context.Context, queue string, n int) ([]layout.Entry, error) {
 	for read := n; ; read = 2*read + inspectSize { // the first n entries are too few if some of them are left out
 		listed, seen, err := i.completedAmong(ctx, queue, read)
-		if err != nil || len(listed) >= n || seen < read {
+		hasReadAll := seen < read
+		if err != nil || len(listed) >= n || hasReadAll {
 			return listed, err
 		}
 	}
@@ -166,12 +180,14 @@ func (i *Inspector) completedAmong(ctx context.Context, queue string, n int) (li
 	}
 	others := slices.DeleteFunc(slices.Clone(entries), func(e layout.Entry) bool { return events[e.Delivery] != "" })
 	pruned, err := prunedAmong(ctx, i.rows, others)
-	return slices.DeleteFunc(entries, func(e layout.Entry) bool {
+	isLeftOut := func(e layout.Entry) bool {
 		event, succeeded := events[e.Delivery]
 		isOwnCopy := succeeded && (e.Event == "" || e.Event == event)
 		isTask := e.Plain() || isOwnCopy || pruned[e.Delivery]
 		return e.State != layout.Completed || !isTask
-	}), len(entries), err
+	}
+	seen = len(entries)
+	return slices.DeleteFunc(entries, isLeftOut), seen, err
 }
 
 func deliveriesOf(entries []layout.Entry) (ids []int64) {

@@ -32,7 +32,9 @@ func (i *Inspector) page(
 	size, number := layout.Page(opts)
 	if size > 0 && number > 0 {
 		const most = math.MaxInt32 / 4 // leaves room for reading ahead
-		return i.between(ctx, queue, state, int(min(size*(number-1), most)), int(min(size*number, most)))
+		start := min(size*(number-1), most)
+		end := min(size*number, most)
+		return i.between(ctx, queue, state, int(start), int(end))
 	}
 	all, err := i.first(ctx, queue, state, noLimit)
 	if err != nil {

@@ -49,7 +49,8 @@ func (i *Inspector) GetQueueInfo(queue string) (*asynq.QueueInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info.ProcessedTotal, err = i.redis.queue(queue).ProcessedTotal(ctx); err != nil {
+	info.ProcessedTotal, err = i.redis.queue(queue).ProcessedTotal(ctx)
+	if err != nil {
 		return nil, prefixed(err)
 	}
 	// The store is read first, so that a task that completes meanwhile is not missed.
@@ -133,9 +134,12 @@ func (i *Inspector) countInRedis(
 			return len(listed), first, err
 		}
 		seenCopies := seen - len(listed)
-		rest := max(0, length-seen-max(0, copies-seenCopies))
-		mayBeCopies := seenCopies > max(copies, copiesBefore) || len(listed) == 0
-		if !mayBeCopies || rest <= length/100 { // a busy queue never quite agrees with its rows
+		unseenCopies := max(0, copies-seenCopies)
+		rest := max(0, length-seen-unseenCopies)
+		hasFoundStrayCopies := seenCopies > max(copies, copiesBefore)
+		mayBeCopies := hasFoundStrayCopies || len(listed) == 0
+		isCloseEnough := rest <= length/100 // a busy queue never quite agrees with its rows
+		if !mayBeCopies || isCloseEnough {
 			return len(listed) + rest, first, nil
 		}
 		copiesBefore = seenCopies
@@ -160,7 +164,8 @@ func (i *Inspector) DeleteQueue(queue string, force bool) error {
 		return err
 	}
 	for _, state := range liveStates {
-		switch tasks, err := i.first(ctx, queue, state, 1); {
+		tasks, err := i.first(ctx, queue, state, 1)
+		switch {
 		case err != nil:
 			return prefixed(err)
 		case len(tasks) > 0 && !force:

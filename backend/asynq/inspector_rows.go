@@ -187,8 +187,11 @@ func (i *Inspector) describe(ctx context.Context, queue string, tasks ...*record
 	var ran []*asynq.TaskInfo
 	var ids []string
 	for _, t := range tasks {
-		if info := infos[t.row.ID]; !t.row.TakenAt.IsZero() || !info.LastFailedAt.IsZero() {
-			ran, ids = append(ran, info), append(ids, info.ID)
+		info := infos[t.row.ID]
+		hasRun := !t.row.TakenAt.IsZero() || !info.LastFailedAt.IsZero()
+		if hasRun {
+			ran = append(ran, info)
+			ids = append(ids, info.ID)
 		}
 	}
 	results, err := i.redis.queue(queue).Results(ctx, ids)

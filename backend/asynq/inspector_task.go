@@ -148,7 +148,8 @@ func originalOf(ctx context.Context, st store.Store, queue string, e layout.Entr
 	if err != nil || len(tasks) == 0 || !isCopyOf(e, tasks[0]) {
 		return nil, err
 	}
-	switch t := tasks[0]; {
+	t := tasks[0]
+	switch {
 	case t.live():
 		return t, nil
 	case t.state == taskrows.Completed && (e.State == layout.Completed || e.State == layout.Active):
@@ -164,7 +165,8 @@ func (i *Inspector) describeOne(ctx context.Context, t *recordedTask) (*asynq.Ta
 		return nil, cmp.Or(err, asynq.ErrTaskNotFound)
 	}
 	t.event = events[0]
-	if t.options, err = recordedIn(t.event); err != nil { // the encoding changes with the payload
+	t.options, err = recordedIn(t.event) // the encoding changes with the payload
+	if err != nil {
 		return nil, err
 	}
 	infos, err := i.describe(ctx, t.queue, t)

@@ -63,14 +63,19 @@ while more ~= "" and wanted > 0 and at < last and bytes < 2^24 do
 		if wanted > 0 and redis.call("HEXISTS", key, "` + sentField + `") == 0 then
 			local task, since = unpack(redis.call("HMGET", key, "msg", "pending_since"))
 			bytes = bytes + #(task or "")
-			if task and (not string.find(task, "` + DeliveryHeader + `", 1, true) or origin(key) == "") then
+			local mayBeCopy = task and string.find(task, "` + DeliveryHeader + `", 1, true)
+			local isCopy = mayBeCopy and origin(key) ~= ""
+			if task and not isCopy then
 				found[#found + 1] = id
 				found[#found + 1] = inList and (since or "") or redis.call("ZSCORE", list, id)
 				wanted = wanted - 1
 			end
 		end
 	end
-	at, more = at + #ids, #ids == size and more or ""
+	at = at + #ids
+	if #ids < size then
+		more = ""
+	end
 end
 found[1], found[2] = tostring(at), more
 return found`)
@@ -79,7 +84,8 @@ return found`)
 // each task, or a range of a list, which would include the copies. Like its lists, Tasks leaves out a damaged task.
 func (q Queue) Tasks(ctx context.Context, state asynq.TaskState, ids []string) (map[string]*asynq.TaskInfo, error) {
 	pipe := q.client.Pipeline()
-	hashes, scores := make([]*redis.SliceCmd, len(ids)), make([]*redis.FloatCmd, len(ids))
+	hashes := make([]*redis.SliceCmd, len(ids))
+	scores := make([]*redis.FloatCmd, len(ids))
 	for i, id := range ids {
 		hashes[i] = pipe.HMGet(ctx, q.taskKey(id), "state", "msg", "result")
 		switch state {
@@ -103,7 +109,8 @@ func (q Queue) Tasks(ctx context.Context, state asynq.TaskState, ids []string) (
 		if task == nil || fields[0] != state.String() {
 			continue
 		}
-		task.Queue, task.State, task.Result = q.name, state, bytesOf(fields[2])
+		task.Queue, task.State = q.name, state
+		task.Result = bytesOf(fields[2])
 		switch state {
 		case asynq.TaskStatePending:
 			task.NextProcessAt = timeOf(now)
