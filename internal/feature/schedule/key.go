@@ -56,7 +56,9 @@ func parseKeySpec(text string) (*cronspec.Spec, error) {
 	if err != nil {
 		return nil, SpecError(text, err)
 	}
-	if first := spec.Next(time.Now()); spec.Next(first).Sub(first) < time.Minute {
+	first := spec.Next(time.Now())
+	gap := spec.Next(first).Sub(first)
+	if gap < time.Minute {
 		return nil, invalid(fmt.Sprintf("the times of %.80q are less than a minute apart: use a longer interval", text))
 	}
 	return spec, nil
@@ -90,20 +92,30 @@ func SetKey(ctx context.Context, st store.Store, tx waybill.Tx, change KeyChange
 	args := named.Args{"schedule": change.Schedule, "key": change.Key, "spec": spec.String()}
 	return t.db.WriteInSteps(ctx, func(ctx context.Context, tx sqldb.Writer) error {
 		var changed []timedRow
-		if err := tx.Write(ctx, sqldb.Query(&changed, scanTimedRow, t.sql().lockChanged, args)); err != nil || len(changed) == 0 {
+		err := tx.Write(ctx, sqldb.Query(&changed, scanTimedRow, t.sql().lockChanged, args))
+		if err != nil || len(changed) == 0 {
 			return err
 		}
-		row, now := changed[0].KeyRow, changed[0].now
+		now := changed[0].now
 		if !change.Now.IsZero() {
 			now = change.Now
 		}
-		if isDue := !row.Next.IsZero() && !row.Next.After(now); !isDue {
-			row.Next = spec.Next(clock.Latest(now, row.FiredFor))
-		} else if previous, err := cronspec.Parse(row.Spec); err == nil { // several of its times can be due after an outage
-			row.Next = row.dueTime(previous, now)
-		}
-		return tx.Write(ctx, sqldb.Exec(t.sql().change, args, named.Args{"changed_at": now, "next_at": row.Next}))
+		next := changed[0].nextAfterEdit(spec, now)
+		return tx.Write(ctx, sqldb.Exec(t.sql().change, args, named.Args{"changed_at": now, "next_at": next}))
 	})
+}
+
+// nextAfterEdit returns the Next of a row that gets a new spec.
+func (r KeyRow) nextAfterEdit(spec *cronspec.Spec, now time.Time) time.Time {
+	isDue := !r.Next.IsZero() && !r.Next.After(now)
+	if !isDue {
+		return spec.Next(clock.Latest(now, r.FiredFor))
+	}
+	previous, err := cronspec.Parse(r.Spec)
+	if err != nil {
+		return r.Next
+	}
+	return r.dueTime(previous, now) // several of its times can be due after an outage
 }
 
 // DeleteKey is schedule.Delete.
@@ -135,7 +147,8 @@ func keysIn(ctx context.Context, st store.Store, tx waybill.Tx, name, key string
 
 // checkCall requires the declaration, because nothing would fire for a misspelled name.
 func (t KeyTable) checkCall(ctx context.Context, name, key string) error {
-	if reg := t.store.Info().Registry; !keyed.Has(reg, name) {
+	reg := t.store.Info().Registry
+	if !keyed.Has(reg, name) {
 		// The program of an Outbox declares its schedules after the store has checked the registry.
 		return cmp.Or(reg.Err(), errors.New("the schedule is not declared: correct its name, or call waybill.EveryKey first"))
 	}

@@ -54,35 +54,43 @@ func (t KeyTable) List(ctx context.Context, f KeyFilter) (rows []KeyRow, next st
 		return nil, "", err
 	}
 	next = f.After
-	for read, step := 0, f.Limit+1; read < MaxCounted; read, step = read+step, maxPage {
+	step := f.Limit + 1 // the extra row shows whether there is a next page
+	for read := 0; read < MaxCounted; {
 		found, err := sqldb.Find(ctx, t.db, "list the keys", scanKeyRow, text, args, named.Args{"after": next, "limit": step})
 		if err != nil {
 			return nil, "", err
 		}
-		if next = ""; len(found) == step {
+		next = ""
+		if len(found) == step {
 			next = found[step-1].Key
 		}
 		rows = append(rows, slices.DeleteFunc(found, f.excludes)...)
 		if len(rows) > f.Limit {
-			rows, next = rows[:f.Limit], rows[f.Limit-1].Key
+			rows = rows[:f.Limit]
+			next = rows[f.Limit-1].Key
 			break
 		}
 		if next == "" {
 			break
 		}
+		read += step
+		step = maxPage
 	}
 	return rows, next, port.Of(t.store).Conceal(ctx, rows)
 }
 
 // listStatement chooses between sorting the candidates of a filter and reading all keys in order.
 func (t KeyTable) listStatement(ctx context.Context, f KeyFilter) (string, named.Args, error) {
-	sql, ofAll := listFeature.SQL(t.db), named.Args{"schedule": f.Schedule}
+	sql := listFeature.SQL(t.db)
+	ofAll := named.Args{"schedule": f.Schedule}
 	if !f.Failing && f.OverdueAt.IsZero() {
 		return sql.all, ofAll, nil
 	}
-	filter, args := sql.failing, named.Args{"schedule": f.Schedule, "counted": MaxCounted}
+	filter := sql.failing
+	args := named.Args{"schedule": f.Schedule, "counted": MaxCounted}
 	if !f.Failing {
-		filter, args["until"] = sql.overdue, f.OverdueAt
+		filter = sql.overdue
+		args["until"] = f.OverdueAt
 	}
 	candidates, err := sqldb.FindOne(ctx, t.db, "count the keys", scan.One[int], filter.candidates, args)
 	if candidates >= MaxCounted {
