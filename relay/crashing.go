@@ -35,7 +35,8 @@ func (r *Relay) failCrashing(ctx context.Context, rows []store.Claimed) []store.
 		if ack.FiresEvent() {
 			r.failWithEvent(ctx, row, ack)
 		} else {
-			crashing, acks = append(crashing, row), append(acks, ack)
+			crashing = append(crashing, row)
+			acks = append(acks, ack)
 		}
 	}
 	record.Send(context.WithoutCancel(ctx), r.store, acks)

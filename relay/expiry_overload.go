@@ -49,8 +49,9 @@ func (e expiry) follow(rows []store.Claimed) {
 	}
 }
 
-// lookAtFollowed ignores an error, because the claim after it reports a database that is down.
-func (r *Relay) lookAtFollowed(ctx context.Context) {
+// updateExpiryMargins reads the followed rows, and learns from those that workers have taken. It ignores an error,
+// because the claim after it reports a database that is down.
+func (r *Relay) updateExpiryMargins(ctx context.Context) {
 	for _, e := range r.expiry.receivers {
 		if r.expiry.refused || !e.isRecent(e.measuredAt) {
 			e.minTimeLeft = 0

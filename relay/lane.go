@@ -87,9 +87,9 @@ func (r *Relay) nextRead() time.Time {
 	return r.lane.readAt
 }
 
-// idle reports whether a claim would find nothing. After an error only a claim shows that the
-// database works again, because a read-only one answers reads.
-func (r *Relay) idle() bool {
+// hasNothingToClaim is false after an error, because only a claim shows that the database works again: a read-only one
+// answers reads.
+func (r *Relay) hasNothingToClaim() bool {
 	if r.expectsRows() || r.pollsForOthers() || r.lane.lookExpired || r.lane.failed || r.lane.again.due() {
 		return false
 	}

@@ -328,15 +328,15 @@ func (r *Relay) poll(ctx context.Context, limit int) (claimed int, more bool, er
 	if err := r.readLane(ctx); err != nil || len(r.lane.receivers) == 0 {
 		return 0, false, err
 	}
-	if err := r.look(ctx); err != nil {
+	if err := r.findTakenMessages(ctx); err != nil {
 		return 0, false, err
 	}
 	if err := r.resend(ctx); err != nil {
 		return 0, false, err
 	}
-	r.lookAtFollowed(ctx)
+	r.updateExpiryMargins(ctx)
 	room := r.findRoom(limit)
-	if room == 0 || r.idle() {
+	if room == 0 || r.hasNothingToClaim() {
 		return 0, false, nil
 	}
 	claimed, err = r.move(ctx, room)

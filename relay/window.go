@@ -61,8 +61,8 @@ func (r *Relay) findRoom(limit int) (room int) {
 	return min(limit, room)
 }
 
-// look finds out which messages workers have taken.
-func (r *Relay) look(ctx context.Context) error {
+// findTakenMessages tells the window which of its messages workers have taken.
+func (r *Relay) findTakenMessages(ctx context.Context) error {
 	if r.window == nil || time.Now().Before(r.window.LookAt(time.Now())) {
 		return nil
 	}
