@@ -173,7 +173,7 @@ func startWriter(st store.Store) *writer {
 	w.stop = func() {
 		cancel()
 		running.Wait()
-		w.job.End()
+		w.job.Clear()
 		fired.Delete(st.Info().Registry)
 	}
 	return w

@@ -99,7 +99,7 @@ func (r Relay) LaneLog() *slog.Logger { return r.Log.With("lane", r.Lane) }
 func (r Relay) Housekeeping(name string, run func(ctx context.Context, report func(error))) func(context.Context) {
 	return func(ctx context.Context) {
 		job := housekeeping.NewJob(r.Store, name)
-		defer job.End()
+		defer job.Clear()
 		run(ctx, func(err error) { job.Note(ctx, err) })
 	}
 }

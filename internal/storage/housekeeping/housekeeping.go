@@ -54,17 +54,13 @@ func NewJob(st store.Store, name string) *Job {
 // failure and its repair are noticed soon.
 func (j *Job) Note(ctx context.Context, err error) {
 	if err == nil {
-		j.End()
+		j.Clear()
 		return
 	}
-	f := failure{job: j}
-	f.Job, f.Since = j.name, time.Now()
-	j.all.mu.Lock()
-	if i := slices.IndexFunc(j.all.list, j.owns); i >= 0 {
-		f = j.all.list[i]
-	}
-	j.all.mu.Unlock()
-	f.Error, f.kind, f.lasting = store.CleanText(err.Error()), sqldb.KindOf(err), time.Since(f.Since) >= LastingAfter
+	f := j.currentFailure()
+	f.Error = store.CleanText(err.Error())
+	f.kind = sqldb.KindOf(err)
+	f.lasting = time.Since(f.Since) >= LastingAfter
 	if f.kind != sqldb.NoPermission {
 		f.Grants = nil
 	} else if f.lasting && f.Grants == nil { // only once, because MySQL needs a round trip for each grant
@@ -75,10 +71,20 @@ func (j *Job) Note(ctx context.Context, err error) {
 	j.all.list = append(slices.DeleteFunc(j.all.list, j.owns), f)
 }
 
+// currentFailure returns the failure of the job's last try, or one that begins now.
+func (j *Job) currentFailure() failure {
+	j.all.mu.Lock()
+	defer j.all.mu.Unlock()
+	if i := slices.IndexFunc(j.all.list, j.owns); i >= 0 {
+		return j.all.list[i]
+	}
+	return failure{job: j, HousekeepingFailure: store.HousekeepingFailure{Job: j.name, Since: time.Now()}}
+}
+
 func (j *Job) owns(f failure) bool { return f.job == j }
 
-// End forgets the job's failures.
-func (j *Job) End() { j.all.forget(j.owns) }
+// Clear forgets the job's failures.
+func (j *Job) Clear() { j.all.forget(j.owns) }
 
 // Excuse forgets the failures that an outage of the database can have caused. The outage has its own alarm, and they
 // would otherwise raise a second one between its end and the next try of each job.
