@@ -1,5 +1,12 @@
 // Package owner gives each store one owner in a process. It holds everything that the store's relays and workers share,
-// such as the heartbeat and the background services, so the cost of an idle program doesn't grow with its lanes.
+// so the cost of an idle program doesn't grow with its lanes. Each part belongs to the package that calls Join for it:
+//
+//   - heartbeat: the writer of the heartbeats.
+//   - relay: the latest readings of the lanes and of the running processes.
+//   - feature: which relay runs each StoreService.
+//   - incoming: which Firer fires the events that were inserted with SQL.
+//   - executor: the connections for OnTx receivers, which the lanes divide between them.
+//   - quarantine: which kinds of work are proven, and which are on trial.
 //
 // Programs create each relay and worker from just a store, and start and stop them in any order. So nobody can hand them
 // the owner. They look it up by the store that they were given, and it exists for as long as any of them uses it.
@@ -53,7 +60,8 @@ func Join[T any](st store.Store, create func() T) (value T, leave func() (last b
 	return p.value().(T), func() bool {
 		mu.Lock()
 		defer mu.Unlock()
-		if p.users--; p.users == 0 {
+		p.users--
+		if p.users == 0 {
 			delete(o, kind)
 		}
 		if len(o) == 0 {
@@ -102,7 +110,8 @@ func (d *Duty[T]) Offer(ctx context.Context, by T, work func(context.Context)) (
 	}}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.offers = append(d.offers, o); len(d.offers) == 1 {
+	d.offers = append(d.offers, o)
+	if len(d.offers) == 1 {
 		d.start(o)
 	}
 	return func() {
@@ -122,7 +131,8 @@ func (d *Duty[T]) start(o *offer[T]) {
 		o.work()
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if d.offers = slices.Delete(d.offers, 0, 1); len(d.offers) > 0 {
+		d.offers = slices.Delete(d.offers, 0, 1)
+		if len(d.offers) > 0 {
 			d.start(d.offers[0])
 		}
 	})
