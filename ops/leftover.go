@@ -116,7 +116,8 @@ const removalGuide = "https://github.com/waybill-go/waybill/blob/main/docs/remov
 func describeLeftover(work leftover.Work, tables sqldb.Tables) (text, advice string) {
 	count := func(one, many string) string { return words.Count(work.Count, one, many) }
 	giveUp := func(line string) string { return "To give up, run `" + line + "`." }
-	name, receiver := ReceiverName(work.Name), command.ReceiverFlag(work.Name)
+	name := ReceiverName(work.Name)
+	receiver := command.ReceiverFlag(work.Name)
 	removeSchedule := "remove it from your program, and run `bridge schedules remove" + command.LastArgument(work.Name) + "`."
 	switch work.Kind {
 	case leftover.Unfinished:

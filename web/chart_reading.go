@@ -79,7 +79,9 @@ func (d *dashboard) inTurn(ctx context.Context, read func() (any, error)) (histo
 	select {
 	case d.chartTurns <- struct{}{}:
 		defer func() { <-d.chartTurns }()
-		if history, err = read(); err == nil || ctx.Err() == nil {
+		history, err = read()
+		hasTimedOut := err != nil && ctx.Err() != nil
+		if !hasTimedOut {
 			return history, err
 		}
 	case <-ctx.Done():

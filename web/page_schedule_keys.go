@@ -29,7 +29,8 @@ func scheduleKeys(r *request) (_ any, err error) {
 	list := &scheduleKeyList{Filter: ops.ScheduleKeyFilter{
 		Schedule: scheduleParam.of(r), Only: onlyParam.of(r), After: afterKeyParam.of(r), Limit: pageSize,
 	}}
-	if list.Keys, list.Next, err = ops.ListScheduleKeys(r.Context(), r.Store, list.Filter); err != nil {
+	list.Keys, list.Next, err = ops.ListScheduleKeys(r.Context(), r.Store, list.Filter)
+	if err != nil {
 		return nil, err
 	}
 	list.At, err = r.Store.Now(r.Context())

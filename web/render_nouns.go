@@ -30,7 +30,8 @@ func (d *dashboard) learnNouns(ctx context.Context) {
 
 // nounsFor returns the nouns of a receiver. For "", it returns those of the whole store.
 func (d *dashboard) nounsFor(receiver string) phrase.Nouns {
-	if ofStore := d.nouns.Load(); ofStore != nil && receiver == "" {
+	ofStore := d.nouns.Load()
+	if receiver == "" && ofStore != nil {
 		return *ofStore
 	}
 	return phrase.For(receiver)

@@ -55,7 +55,8 @@ func (m *inboxMessage) isAnonymous() bool {
 
 // isRepublished reports whether m was skipped by the Inbox's own rule for copies, although RabbitMQ hasn't redelivered it.
 func (m *inboxMessage) isRepublished() bool {
-	return m.isCopy && !m.Redelivered && m.MessageId != "" && strings.HasPrefix(m.envelope.DedupeKey, m.key)
+	isKeyedByID := m.MessageId != "" && strings.HasPrefix(m.envelope.DedupeKey, m.key)
+	return m.isCopy && isKeyedByID && !m.Redelivered
 }
 
 // isNearLimit reports whether a quorum queue has delivered m too often. The header counts the earlier deliveries. On a

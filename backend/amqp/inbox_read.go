@@ -27,7 +27,8 @@ var (
 
 func (r *inboxReader) subscribe() (err error) {
 	const tag, autoAck, noLocal, size, global = "", false, false, 0, false
-	if r.channel, err = r.conn.Channel(); err != nil {
+	r.channel, err = r.conn.Channel()
+	if err != nil {
 		return err
 	}
 	r.watch("channel", r.channel.NotifyClose(make(chan *amqp.Error, 1)))
@@ -67,7 +68,8 @@ func (r *inboxReader) read(ctx context.Context) (err error) {
 
 // gather returns the messages for one transaction.
 func (r *inboxReader) gather(first amqp.Delivery) []amqp.Delivery {
-	group, size := []amqp.Delivery{first}, len(first.Body)
+	group := []amqp.Delivery{first}
+	size := len(first.Body)
 	timeout := time.After(inboxGather)
 	for len(group) < inboxMessages && size < inboxBytes {
 		select {
@@ -75,7 +77,8 @@ func (r *inboxReader) gather(first amqp.Delivery) []amqp.Delivery {
 			if !ok {
 				return group
 			}
-			group, size = append(group, next), size+len(next.Body)
+			group = append(group, next)
+			size += len(next.Body)
 		case <-timeout:
 			return group
 		}

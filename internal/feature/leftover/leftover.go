@@ -92,7 +92,8 @@ func Count(ctx context.Context, db sqldb.Tables) ([]Work, error) {
 			return nil, err
 		}
 		if exists {
-			texts, tables = append(texts, source.text), append(tables, source.table)
+			texts = append(texts, source.text)
+			tables = append(tables, source.table)
 		}
 	}
 	if err := db.CheckVisible(ctx, append(tables, readByCaller...)...); err != nil {

@@ -34,10 +34,12 @@ var housekeepingFailingKind = definition{
 
 // failingJobs has one finding for each job, however many processes report it.
 func failingJobs(s *read.State) (found []Finding) {
-	failures, processes := map[string][]store.HousekeepingFailure{}, map[string][]string{}
+	failures := map[string][]store.HousekeepingFailure{}
+	processes := map[string][]string{}
 	for _, p := range s.Processes {
 		for _, f := range s.Reports[p.ID].Housekeeping {
-			failures[f.Job], processes[f.Job] = append(failures[f.Job], f), append(processes[f.Job], phrase.ProcessName(p.ID))
+			failures[f.Job] = append(failures[f.Job], f)
+			processes[f.Job] = append(processes[f.Job], phrase.ProcessName(p.ID))
 		}
 	}
 	for _, f := range s.Own.Housekeeping {
@@ -47,7 +49,8 @@ func failingJobs(s *read.State) (found []Finding) {
 		var since time.Time
 		var grants []string
 		for _, f := range failures[job] {
-			since, grants = clock.EarliestSet(since, f.Since.UTC()), append(grants, f.Grants...)
+			since = clock.EarliestSet(since, f.Since.UTC())
+			grants = append(grants, f.Grants...)
 		}
 		found = append(found, Finding{
 			Kind: HousekeepingFailing, Since: since,
@@ -73,7 +76,8 @@ var runsWithoutHeartbeat = read.NewFact(func(ctx context.Context, st store.Store
 	if len(newest) == 0 || !isTalliedRun(newest[0]) {
 		return since, s.UnlessDenied(err)
 	}
-	last, from := newest[0], s.At.Add(-read.PersistentAfter)
+	last := newest[0]
+	from := s.At.Add(-read.PersistentAfter)
 	for _, p := range s.Lost {
 		from = clock.Latest(from, p.SeenAt.Add(heartbeat.Alive))
 	}

@@ -40,7 +40,8 @@ func (o *Overview) scheduleKeys(ctx context.Context, st store.Store) (map[string
 		return nil, nil
 	}
 	for _, name := range names {
-		if byName[name], err = table.Summary(ctx, name, o.At.Add(-RestartTime), o.At.Add(GraceTime)); err != nil {
+		byName[name], err = table.Summary(ctx, name, o.At.Add(-RestartTime), o.At.Add(GraceTime))
+		if err != nil {
 			break
 		}
 	}

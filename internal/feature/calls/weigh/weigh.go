@@ -72,7 +72,8 @@ const (
 
 // Weigh takes note of a run, and returns its verdict.
 func (ev *Evidence) Weigh(ctx context.Context, st store.Store, r Run) Verdict {
-	c, d, seen := r.Call, r.Delivery, ev.note(r)
+	seen := ev.note(r)
+	c, d := r.Call, r.Delivery
 	switch {
 	case c != nil && r.HasSuccess && c.Limit > 0 && (seen.hasTimedOut || c.IsNew()):
 		return Verdict{Action: KeepSmall}
@@ -81,12 +82,16 @@ func (ev *Evidence) Weigh(ctx context.Context, st store.Store, r Run) Verdict {
 	case c == nil:
 		return weighSingle(ctx, st, r, seen)
 	}
-	stage, isDown := r.stage(), !seen.downSince.IsZero()
-	v := weighCall(stage, r, seen, r.Receiver.Backoff.Step(1), 1+len(c.Followers) >= r.Receiver.MaxEvents-1)
+	stage := r.stage()
+	isDown := !seen.downSince.IsZero()
+	isFull := 1+len(c.Followers) >= r.Receiver.MaxEvents-1
+	v := weighCall(stage, r, seen, r.Receiver.Backoff.Step(1), isFull)
 	if isDown {
 		v = weighOutage(stage, r, seen, r.Receiver.Backoff.Wait(1, jitter.Of(d.ID, int64(d.Attempt))))
 	}
-	blamesDestination := seen.isBusy || ((isDown || seen.hasRefused) && d.ClaimedAt.Sub(seen.passedAt) > forgetAfter)
+	isFailing := isDown || seen.hasRefused
+	hasPassedLately := d.ClaimedAt.Sub(seen.passedAt) <= forgetAfter
+	blamesDestination := seen.isBusy || (isFailing && !hasPassedLately)
 	v.Rejoins = stage == calls.OneFailed && blamesDestination && !seen.hasBadEvents
 	return v
 }
