@@ -30,11 +30,15 @@ func (d *diary) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+func (d *diary) with(text string) []string {
+	return slices.DeleteFunc(d.read(), func(line string) bool { return !strings.Contains(line, text) })
+}
+
 // startProcess runs an Outbox and a server on a store. A nil flow declares none.
-func (b *outboxBundle) startProcess(st store.Store, f *waybill.Flow) (warnings *diary) {
+func (b *outboxBundle) startProcess(st store.Store, f *waybill.Flow) (log *diary) {
 	b.Helper()
-	warnings = &diary{}
-	options := asynq.OutboxOptions{Logger: slog.New(slog.NewTextHandler(warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))}
+	log = &diary{}
+	options := asynq.OutboxOptions{Logger: slog.New(slog.NewTextHandler(log, nil))}
 	if f != nil {
 		options.Flows = &asynq.Flows{b.queue: *f}
 	}
@@ -45,7 +49,7 @@ func (b *outboxBundle) startProcess(st store.Store, f *waybill.Flow) (warnings *
 	server := hibiken.NewServerFromRedisClient(connect(b, b.redisURL), b.config)
 	b.must(server.Start(b.outbox.Handler(b.handler)))
 	b.Cleanup(server.Shutdown)
-	return warnings
+	return log
 }
 
 func (b *outboxBundle) awaitSuccesses(st store.Store, want int) {
@@ -161,14 +165,15 @@ func TestExcusedErrorPausesNothingAndLogsNoWarning(t *testing.T) {
 				}
 				return nil
 			})
-			warnings := b.startProcess(b.store, f)
+			log := b.startProcess(b.store, f)
 			began := time.Now()
 			b.enqueue(hibiken.NewTask("sync", []byte("locked")))
 			time.Sleep(2 * time.Second)
 			b.enqueue(hibiken.NewTask("sync", nil))
 			b.awaitSuccesses(b.store, 1)
-			if took := time.Since(began); took > 5*time.Second || len(warnings.read()) > 0 {
-				t.Errorf("the next task took %s, and the log has %q", took, warnings.read())
+			took, warnings := time.Since(began), append(log.with("level=WARN"), log.with("level=ERROR")...)
+			if took > 5*time.Second || len(warnings) > 0 {
+				t.Errorf("the next task took %s, and the log has %q", took, warnings)
 			}
 		})
 	}

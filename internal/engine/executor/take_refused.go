@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
@@ -55,10 +56,20 @@ func (e *Executor) refused(taken waybill.Taken, took time.Duration) {
 		log.Info("the answer to an earlier take was lost, row released")
 		e.releaseLater(log, taken.Row.Message, decline(unable, errAnswerLost, 0))
 	default:
-		log.Info("message refused", "reason", taken.Refusal,
+		log.Log(context.Background(), e.levelOfRefusal(taken), "message refused", "reason", taken.Refusal,
 			"claimed_by", store.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
 		e.reportOtherStore(taken)
 	}
+}
+
+// levelOfRefusal keeps released tasks out of the usual log, because each Defer releases all queued tasks of its key or type.
+func (e *Executor) levelOfRefusal(taken waybill.Taken) slog.Level {
+	isTask := stored.AsynqQueue(taken.Row.Receiver) != ""
+	wasReleased := taken.Refusal == waybill.RefusedReclaimed && !e.hasExpired(taken)
+	if isTask && wasReleased {
+		return slog.LevelDebug
+	}
+	return slog.LevelInfo
 }
 
 // hasExpired reports whether a message came after its queue lease. A row that was released also refuses its

@@ -38,6 +38,9 @@ type key struct {
 	setting flow.Setting
 	pending []Row // due and not held
 
+	hasTasks bool                // of an Asynq queue
+	detours  map[int64]time.Time // when the rows that make way are due again: see deferred_tasks.go
+
 	ordered bool
 	share   int   // how many rows the key may have at its speed; 0 is any number
 	blocked bool  // by a failed head
@@ -115,6 +118,7 @@ func (k *key) look(r flowrows.Rules, slots int, rows map[int64]Row, held []Row) 
 	if slots > 0 && k.Key != unkeyed && !k.ordered && r.MaxEvents == 0 {
 		k.estimate(ended, released, share.UsualRows(slots, k.setting.Over(r.PerKey).Concurrency))
 	}
+	k.makeWay(held)
 	k.next = inOrder(held, k.pending)
 	if len(held) > 0 {
 		k.From = k.next[0].ID
@@ -162,8 +166,9 @@ func (k *key) limitBy(r flowrows.Rules, slots int) limit.Limit {
 	if k.ordered || r.MaxEvents > 0 {
 		l.Concurrency = 1
 	}
-	if l.Concurrency == 0 && (slots > 0 || r.Limit.Concurrency > 0) {
-		l.Concurrency = math.MaxInt // holdsShare needs the claimed rows
+	needsClaimedRows := slots > 0 || r.Limit.Concurrency > 0 || !k.endOfTaskPause().IsZero() // for holdsShare and makeWay
+	if l.Concurrency == 0 && needsClaimedRows {
+		l.Concurrency = math.MaxInt
 	}
 	return l
 }

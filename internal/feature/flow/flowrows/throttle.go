@@ -14,7 +14,7 @@ import (
 )
 
 // leastExtension keeps runs that end together from each writing a pause, because every change of the rules makes a
-// relay send the receiver's queued rows again.
+// relay count the receiver's claimed rows again.
 const leastExtension = time.Second
 
 // Throttle is store.Store.Pause for one key, with the cause store.Throttled. It never shortens a pause, and never
