@@ -66,6 +66,11 @@ func (v Verdict) laneHints(s *read.State) (hints []string) {
 		return busy > 0 && r.Waiting > 0 && s.WaitsFor(r, read.GraceTime) && !r.IsLimited() && !hasOtherCause
 	})
 	for _, r := range waitingForSlots {
+		bulk := largestBacklog(s, r.Lane)
+		problemNamesBacklog := v.Causes[r.Key].Kind == Late && bulk != nil && waitsBehind(s, r, bulk)
+		if problemNamesBacklog {
+			continue
+		}
 		for _, ahead := range waitingForSlots {
 			isLarge := ahead.Waiting >= max(largeBacklog, crowdingFactor*r.Waiting)
 			if ahead.Lane == r.Lane && isLarge && !ahead.WaitsSince.After(r.WaitsSince) {

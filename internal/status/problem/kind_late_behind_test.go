@@ -47,3 +47,21 @@ func TestOnlyABacklogThatIsInTheWayIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestAHintDoesNotRepeatTheBacklogThatAProblemNames(t *testing.T) {
+	t.Parallel()
+	s := &read.State{}
+	s.At = time.Now()
+	since := s.At.Add(-10 * time.Minute)
+	light := &read.Receiver{Key: "mail", Name: "mail", Lane: "default", Due: 250, Ready: 250, Waiting: 250, WaitsSince: since}
+	bulk := &read.Receiver{Key: "index", Name: "index", Lane: "default", Due: 5000, Ready: 5000, Waiting: 5000, WaitsSince: since, Running: 9}
+	s.Receivers = []*read.Receiver{bulk, light}
+	s.Processes = []store.Process{{Kind: "worker", Lanes: []string{"default"}, Slots: 9, Running: 9}}
+	if hints := (Verdict{}).laneHints(s); len(hints) != 1 {
+		t.Errorf("without a problem, the hints are %q", hints)
+	}
+	late := Verdict{Causes: map[string]Finding{"mail": {Kind: Late}}}
+	if hints := late.laneHints(s); len(hints) > 0 {
+		t.Errorf("beside the problem, the hints are %q", hints)
+	}
+}
