@@ -69,7 +69,8 @@ func Migrate(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (changed 
 func isForbidden(err error) bool {
 	const lockNotAvailable = "55P03"
 	refusal, ok := errors.AsType[*pgconn.PgError](err)
-	return sqldb.IsDenied(err) || (ok && refusal.Routine == "exec_stmt_raise" && refusal.Code != lockNotAvailable)
+	wasRaised := ok && (refusal.Routine == "exec_stmt_raise" || refusal.Routine == "exec_stmt_assert")
+	return sqldb.IsDenied(err) || (wasRaised && refusal.Code != lockNotAvailable)
 }
 
 // warnOfReplicas follows the last step, because only then do the publications list the new tables.

@@ -181,5 +181,11 @@ func TestMigrateKeepsUsableTablesIfATriggerForbidsDDL(t *testing.T) {
 		if _, err := Migrate(t.Context(), b.pool, Options{Namespace: "other"}); sqlState(err) != "0A000" {
 			t.Errorf("a first install: %v, want the trigger's error", err)
 		}
+		run(t, b.pool, `DROP EVENT TRIGGER frozen;
+			CREATE OR REPLACE FUNCTION public.forbid() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN ASSERT false; END $$;
+			CREATE EVENT TRIGGER frozen ON ddl_command_start EXECUTE FUNCTION public.forbid()`)
+		if changed, err := Migrate(t.Context(), b.pool, Options{Logger: logger}); changed || err != nil {
+			t.Errorf("with an ASSERT, changed is %t, with the error %v", changed, err)
+		}
 	})
 }
