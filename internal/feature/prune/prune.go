@@ -27,7 +27,7 @@ const (
 	longestPass = time.Hour
 	// reportEvery is the time between two log lines of a long prune.
 	reportEvery = time.Minute
-	// The server logs each batch that it refuses. So each refusal in a pass makes the pause after the next one longer.
+	// These limit the pause after a batch that the database has refused.
 	refusalPause, longestRefusalPause = 100 * time.Millisecond, 10 * time.Second
 )
 
@@ -90,6 +90,15 @@ func (p pass) isOver() bool {
 	return time.Since(p.began) >= min(time.Duration(p.idle/idleBatches)*time.Minute, longestPass)
 }
 
+// pauseAfterRefusal grows with each refusal, because the server logs all of them. But newer events wait for the pass, so
+// after longestPass it goes on at full speed.
+func (p pass) pauseAfterRefusal() time.Duration {
+	if time.Since(p.began) >= longestPass {
+		return p.refusalPause
+	}
+	return min(time.Duration(p.splitter.refusals)*p.refusalPause, longestRefusalPause)
+}
+
 // prune continues a pass until the newest event, an error or the end of ctx. It also fails if the pass has skipped an event.
 func (p *Pruner) prune(ctx context.Context, current *pass, report func(error)) (failure error) {
 	if p.keep < 0 {
@@ -143,7 +152,7 @@ func (p *Pruner) pruneBatch(ctx context.Context, current *pass) (pruned store.Pr
 			p.failedAt = request.After
 		}
 		if isRefusal(err) {
-			clock.Sleep(ctx, min(time.Duration(current.splitter.refusals)*current.refusalPause, longestRefusalPause))
+			clock.Sleep(ctx, current.pauseAfterRefusal())
 		}
 		return pruned, err
 	})

@@ -138,6 +138,20 @@ func TestManyEventsThatCannotBeDeletedDoNotFloodTheServersLog(t *testing.T) {
 	})
 }
 
+func TestManyEventsThatCannotBeDeletedDelayTheOthersByAboutAnHour(t *testing.T) {
+	onSQLite(t, func(s *shop) {
+		s.finishLongAgo(510)
+		s.refuse("DELETE", "event", "old.id <= 500")
+		st := s.open()
+		ctx, cancel := context.WithTimeout(s.Context(), 63*time.Minute)
+		defer cancel()
+		prune.New(st, s.logger, prune.Settings{}).Run(ctx, func(error) {})
+		if left := must(st.Events(s.Context(), store.EventFilter{IDs: []int64{510}}))(s); len(left) > 0 {
+			s.Error("the prune hasn't got past the events that have to stay")
+		}
+	})
+}
+
 // slowToPrune lets a few events use up the time that a relay has for its single prune.
 type slowToPrune struct{ store.Store }
 
