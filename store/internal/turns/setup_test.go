@@ -1,6 +1,7 @@
 package turns_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -53,6 +54,8 @@ type testBundle struct {
 	db    *stores.Database
 	store store.Store
 	slots int
+
+	receiver string // if it isn't the usual one
 
 	names  map[int64]string // by delivery
 	queued map[string]waybill.Message
@@ -128,7 +131,7 @@ func (b *testBundle) claim(limit int) (names []string) {
 			b.Fatal("claims never end")
 		}
 		rows := must(b.store.Claim(b.Context(), store.ClaimRequest{
-			Relay: "relay", Receivers: []string{receiver}, Limit: limit - len(names), Lease: time.Hour, Slots: b.slots,
+			Relay: "relay", Receivers: []string{cmp.Or(b.receiver, receiver)}, Limit: limit - len(names), Lease: time.Hour, Slots: b.slots,
 			Again: func(after time.Duration) { more = more || after == 0 },
 		}))(b.T)
 		for _, row := range rows {
