@@ -36,7 +36,7 @@
 //	})
 //
 // When a receiver returns nil, its delivery has succeeded. When it returns an error, Waybill retries with a [Backoff].
-// To choose what happens instead, return [Unavailable], [Snooze], [RetryAfter], [Defer] or [Permanent].
+// To choose what happens instead, return [Unavailable], [Snooze], [RetryAfter], [Defer], [Permanent] or [Cancel].
 //
 // # Guarantees
 //
@@ -50,14 +50,40 @@
 //
 // # Where to find what
 //
-//   - Order per customer, concurrency and rates: [Flow] and [Limit].
-//   - Later and periodic work: [Options.Delay] and [Every].
-//   - One step after many deliveries: package [batch].
-//   - Events of programs that do not declare the receiver: [Options.Subscribe].
-//   - One delivery for each of several destinations: [OnEach], and package [webhooks] for your customers' URLs.
-//   - Receivers that are URLs or commands, in a YAML file: package [declare].
-//   - Tests of your receivers: package [waybilltest].
+// If you keep your Asynq tasks or RabbitMQ messages:
+//
+//   - Enqueue or publish in a transaction: [asynq.Outbox] and [amqp.Outbox].
+//   - List and change tasks: [asynq.Inspector], and package [asynqmetrics] for Asynq's Prometheus metrics.
+//   - Store each message of your own RabbitMQ queue once, as an event: [amqp.Inbox].
+//
+// To fire events:
+//
+//   - In the transactions of database/sql, GORM and other libraries: [FromSQL].
+//   - With the transaction in the context: [WithTx], and [postgres.DB] or [sqltx.DB] for your repositories.
+//   - Only once, with headers, or for a later time: [Envelope].
+//   - Periodically: [Every]. If each customer has their own times, use [EveryKey] and package [schedule].
+//   - After many other events have been handled: package [batch].
+//   - With a correlation id, or without delivering them: [WithCorrelation] and [Suppress].
+//   - With their own retention, or a new version of their payload: [EventOptions].
+//
+// To receive them:
+//
+//   - One at a time, many in one call, or in a transaction: [On], [OnMany] and [OnTx].
+//   - Once for each of several destinations: [OnEach], and package [webhooks] for your customers' URLs.
+//   - At a URL or in a command: packages [httpreceiver] and [execreceiver], or [declare] for a YAML file.
+//   - From programs that don't declare the receiver: [Options.Subscribe].
+//   - In order per customer, or with limits on concurrency and rates: [Flow] and [Limit].
+//   - Within one quota that several receivers share: [Flow.SharedRate].
+//   - After a delay, or only while they are fresh: [Options.Delay] and [Options.ExpiresAfter].
+//   - With an event of its own if a delivery fails for good: [Options.OnFailure].
+//
+// To test and operate:
+//
+//   - Tests of your code: package [waybilltest], with [asynqtest] and [amqptest] for the Outboxes.
+//   - Relays and workers that run separately, or in your own consumer: packages [relay] and [worker].
+//   - A fallback queue, or an adapter for your own: package [backend].
 //   - Operations: the commands in [cli], the dashboard in [web], Prometheus in [metrics], and Go functions in [ops].
+//   - How many workers you need: package [sizing].
 //
 // The manual begins at docs/README.md in this module.
 //
@@ -67,21 +93,35 @@
 // They are exported for Waybill's own workers and stores. You only need [Message] if you connect a queue of your own.
 //
 // [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
+// [amqp.Inbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp#Inbox
 // [amqp.Outbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp#Outbox
+// [amqptest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest/amqptest
 // [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq
+// [asynq.Inspector]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq#Inspector
 // [asynq.Outbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq#Outbox
+// [asynqmetrics]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq/metrics
+// [asynqtest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest/asynqtest
+// [backend]: https://pkg.go.dev/github.com/waybill-go/waybill/backend
 // [batch]: https://pkg.go.dev/github.com/waybill-go/waybill/batch
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run
 // [cli]: https://pkg.go.dev/github.com/waybill-go/waybill/cli
 // [declare]: https://pkg.go.dev/github.com/waybill-go/waybill/declare
+// [execreceiver]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/execreceiver
+// [httpreceiver]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/httpreceiver
 // [local]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/local
 // [metrics]: https://pkg.go.dev/github.com/waybill-go/waybill/metrics
-// [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
 // [mysql]: https://pkg.go.dev/github.com/waybill-go/waybill/store/mysql
+// [ops]: https://pkg.go.dev/github.com/waybill-go/waybill/ops
 // [postgres]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres
+// [postgres.DB]: https://pkg.go.dev/github.com/waybill-go/waybill/store/postgres#DB
+// [relay]: https://pkg.go.dev/github.com/waybill-go/waybill/relay
 // [river]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/river
+// [schedule]: https://pkg.go.dev/github.com/waybill-go/waybill/schedule
+// [sizing]: https://pkg.go.dev/github.com/waybill-go/waybill/sizing
 // [sqlite]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqlite
+// [sqltx.DB]: https://pkg.go.dev/github.com/waybill-go/waybill/store/sqltx#DB
 // [waybilltest]: https://pkg.go.dev/github.com/waybill-go/waybill/waybilltest
 // [web]: https://pkg.go.dev/github.com/waybill-go/waybill/web
 // [webhooks]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/webhooks
+// [worker]: https://pkg.go.dev/github.com/waybill-go/waybill/worker
 package waybill

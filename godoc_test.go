@@ -43,6 +43,37 @@ func TestPackageComments(t *testing.T) {
 	}
 }
 
+// Someone who finds a package with go doc or on pkg.go.dev should see how to call it.
+func TestPackagesHaveExamples(t *testing.T) {
+	t.Parallel()
+	// These are samples, Waybill's own tools, deprecated code, and the tests for those who write a store.
+	notForPrograms := regexp.MustCompile(`^/(examples/|bench/|cli/demo$|sizing/window$|store/storetest$)`)
+	for name, p := range publicPackages(t) {
+		folder := strings.TrimPrefix(name, module)
+		if p.Name == "main" || notForPrograms.MatchString(folder) {
+			continue
+		}
+		if !hasExample(t, "."+folder) {
+			t.Errorf("%s has no Example: add one to its example_test.go", name)
+		}
+	}
+}
+
+func hasExample(t *testing.T, folder string) bool {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join(folder, "example*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(doc.Examples(file)) > 0
+	})
+}
+
 // publicPackages returns the packages outside of internal, by their import paths.
 func publicPackages(t *testing.T) map[string]*doc.Package {
 	t.Helper()
