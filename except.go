@@ -23,7 +23,8 @@ import (
 //
 // The indexes refer to the events in the order in which you received them, as do those of [DeliveriesFrom], so
 // only sort or filter a copy of the slice. If Waybill finds another of the call's events at an index that you report,
-// it logs a warning and runs both again.
+// it logs a warning and runs both again. But it can't repair the idempotency keys that you have mixed up, and it won't
+// notice the move if you have also edited the events.
 //
 // Each error applies to its own event, and can be [Permanent], [Unavailable] and so on. Nil errors are ignored, and if
 // there are no others, Except returns nil. If you mark the result itself or join it with another error, the whole call

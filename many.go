@@ -39,6 +39,22 @@ const (
 //     fault, so that a brief outage doesn't fail it for good. That can take several minutes, or up to 32 backoffs.
 //   - Several bad events in a row look like an outage. The good events of their call then wait for a backoff, and later
 //     ones for up to 10 seconds. Use [Except] or [Permanent] if that can happen.
+//
+// A call that a busy destination refuses normally stays whole, so the requests that get through still carry many
+// events. If a pause of a second has been too short, the key pauses for two to ten seconds instead, and also before
+// each halving. If the destination never allows two requests in a row, a bad event can hold up its key for minutes. Bad
+// events in a row look like refusals too, so each of them costs a pause of a few seconds, which also delays new events.
+//
+// Waybill suspects an outage if an event fails on its own, and the rest of its call fails too. When that has happened
+// twice in a row, it stops splitting and keeps the backlog in large calls. Each key then waits for Backoff.Base, and
+// tries up to eight calls. It never waits for more than 10 seconds before it tries other events. Now and then it also
+// tries an event alone, which uses up one of that event's attempts. After a long outage, such an event waits for its
+// usual backoff, and the others for up to eight times Backoff.Base.
+//
+// If a call has been lost in two crashes, its first event runs alone, and the others run in calls of a tenth of the
+// size, which shrink again with each further crash. An event that crashes its worker on its own then waits for the
+// length of its lease, and unless the receiver is ordered, the others don't wait for it. With the quarantine, a trial
+// only ever has one event.
 func OnMany[T any](reg *Registry, key string, run func(ctx context.Context, events []T) error, opts ...Options) {
 	options := option(opts)
 	options.MaxEvents = cmp.Or(options.MaxEvents, defaultMaxEvents)

@@ -80,6 +80,10 @@ func IsSnooze(err error) bool {
 //
 // After [Options.GiveUpAfter], further runs count as failed attempts, with the usual backoff. If the error also wraps
 // [Cancel], [Permanent], [RetryAfter], [Defer] or [Snooze], that one decides. Unavailable(nil) returns nil.
+//
+// Each try counts against the receiver's rate limit. While the whole destination is down, Waybill uses whatever is left
+// of the rate, but saves most of a large Burst, such as an hourly quota. If only some deliveries are waiting, it uses
+// an eighth of the rate, plus one try for each new failure.
 func Unavailable(err error) error {
 	if err == nil {
 		return nil

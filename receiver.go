@@ -120,6 +120,10 @@ type Options struct {
 	// ExpiresAfter is how long a delivery is worth running, counted from the time it first became due. After that no
 	// run starts, and the delivery is cancelled. A run that has started may finish. If an operator retries a finished
 	// delivery, the time starts again. Defaults to no limit.
+	//
+	// Expired deliveries don't count against a [Limit], and don't use up their key's turn. Relays cancel hundreds of
+	// them at a time, so a backlog that has expired during a stop doesn't keep new work waiting for long. A relay logs
+	// "delivery expired" at most every 10 seconds for each receiver, with their number.
 	ExpiresAfter time.Duration
 	// Flow sets order and limits. Defaults to none.
 	Flow *Flow
@@ -129,6 +133,19 @@ type Options struct {
 	//
 	// Removing this option or the receiver doesn't end the subscription, so events pile up until you run "bridge
 	// unsubscribe". See docs/subscriptions.md for the setup, and for how to keep events in order.
+	//
+	// If the relay of an ordered subscriber can't create an event's deliveries, all keys wait, because it doesn't know
+	// which one the event belongs to. It sets the event aside and carries on:
+	//
+	//   - immediately, if the event has no key or the key function fails;
+	//   - when the event is a minute old, if the targets function fails or the database refuses the deliveries;
+	//   - if only another release of the subscriber can plan the event, a minute after that release has stopped, or at
+	//     the latest when the event is 55 minutes old;
+	//   - when the event is 55 minutes old, if an open transaction holds its unique key;
+	//   - never, while an open transaction is cancelling the event or has locked a table.
+	//
+	// If the event has a newer version but this release can compute its key, only that key waits for the newer release.
+	// With [Flow.Latest], an event that was set aside never runs after a newer one.
 	Subscribe bool
 	// OnFailure names an event to fire when one of this receiver's deliveries fails for good, for example so that you
 	// can refund an order. Waybill fires it in the transaction that records the failure, with a [Failure] as its
@@ -139,6 +156,9 @@ type Options struct {
 	//   - A targets function of its receivers gets the failed delivery from DeliveryFrom. If the receiver was set
 	//     aside, that delivery only has what the Failure has. In PostgreSQL and MySQL, a function that hangs and
 	//     ignores its context holds up the failures with this event.
+	//   - The key and targets functions of its receivers get 2 seconds (800 ms in SQLite) for all the failures that
+	//     Waybill is recording in one transaction. If writing the event is blocked for 3 seconds, Waybill fires it
+	//     without calling those functions, and sets aside the deliveries that need them.
 	//   - A circle that passes through the subscriber of another program is not refused.
 	//   - Decode does not refuse an original event with a newer version than this program declares. Compare
 	//     Failure.EventVersion if only a newer release can read it.

@@ -41,6 +41,11 @@ type Options struct {
 	// Nested makes the batch a part of the batch that the running delivery belongs to, so Start needs the context of a
 	// receiver. The outer batch then waits for this one and for the deliveries of its completion event, and cancelling the
 	// outer batch cancels this one too. If the delivery isn't in a batch, the new batch stands alone.
+	//
+	// If the outer batch doesn't have Receivers, the first transaction that starts a nested batch in it keeps it locked
+	// until it commits or rolls back. A cancel of the outer batch has to wait for that lock, and a run that fails
+	// during that wait still fires its failure event. On MySQL, two runs can deadlock if both call [AddToCurrent] and
+	// then start a nested batch, which costs one of them an attempt.
 	Nested bool
 }
 
@@ -63,6 +68,15 @@ func Only(names ...string) Receivers { return Receivers{new(append([]string{}, n
 // without a payload, it gets the [Result] as JSON. Start calls its receivers' key and targets functions, as Fire would.
 // If its dedupe key is in use when the batch ends, the event isn't fired, and if a unique key is in use, only that
 // delivery is left out. If you wrap the store in your own type, its FireAll gets the event as a [waybill.Plan].
+//
+// The batch doesn't have a result yet when Start calls those functions, so if the result is the payload, they see 0 for
+// its id and all its counts. Start also calls the functions of a subscriber, and returns their error, although they are
+// called again after the batch has ended.
+//
+// To end the batch, a relay has to declare all the ordered receivers of the completion event, except for subscribers.
+// You can replace such a receiver with another ordered one while the batch is open. Once no process declares the old
+// receiver, the event goes to the new one. If there still isn't a suitable relay after 15 minutes, any relay ends the
+// batch, and the status reports that no process can run the delivery.
 func Start(ctx context.Context, st store.Store, tx waybill.Tx, then any, members []int64, opts ...Options) (int64, error) {
 	var options Options
 	if len(opts) > 0 {
@@ -98,6 +112,13 @@ var ErrNoBatch = batches.ErrNoBatch
 // Call it in the same transaction as [Start], or from a member's receiver. Anywhere else, the batch may already have
 // ended, and you get [ErrEnded]. A member that is retried after its batch has ended can still add members, but the
 // completion event doesn't fire again.
+//
+// If your transaction adds members just before a cancel and commits just after it, a relay cancels those members at its
+// next poll, so they may start running before then.
+//
+// At PostgreSQL's REPEATABLE READ and SERIALIZABLE levels, you get a serialization failure if the batch has ended since
+// your snapshot was taken. If it has been cancelled since then, your transaction doesn't notice. Under SERIALIZABLE,
+// runs that add members can conflict, and then run again.
 func Add(ctx context.Context, st store.Store, tx waybill.Tx, id int64, members ...int64) error {
 	if err := batches.Add(ctx, st, tx, id, members); err != nil {
 		return fmt.Errorf("add members to batch %d: %w", id, err)
@@ -122,6 +143,9 @@ func AddToCurrent(ctx context.Context, st store.Store, tx waybill.Tx, members ..
 // Result says how a batch has ended. It counts deliveries, so a member with two receivers counts twice. A dismissed
 // failure, and a delivery that Flow.Latest has replaced, count as cancelled. A nested batch counts with the deliveries of
 // its completion event, or as one cancelled delivery if it was cancelled.
+//
+// If another program subscribes to that completion event, an outer batch with [Options.Receivers] only counts the
+// subscriber's delivery if it is on the list.
 type Result struct {
 	ID        int64  `json:"id"`
 	Name      string `json:"name"`

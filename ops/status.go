@@ -96,6 +96,14 @@ type Database struct {
 // Status returns what "bridge status" shows: the current problems, and the state of each receiver, lane and process.
 // You can pass a nil queue if you don't need its figures. If a queue doesn't respond within 2 seconds, Status still
 // succeeds, and sets [Lane.QueueError].
+//
+// In a backlog of more than 100,000 deliveries, the large counts are estimates. These are always counted exactly:
+//
+//   - deliveries that are retrying, queued, running or failed, including those that are snoozed or waiting for an
+//     unavailable destination
+//   - deliveries that are waiting behind other keys, or behind an earlier delivery of their own key
+//   - all the deliveries of a receiver that has blocked or paused keys
+//   - the tasks of each type in an Asynq queue
 func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Report, error) {
 	state, err := read.StateOf(ctx, st, queue, problem.Readings())
 	if err != nil {

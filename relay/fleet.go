@@ -24,6 +24,7 @@ import (
 // the others find the rows and take over.
 //
 // If its own process wakes a relay, as after a run that has freed a key, the relay never leaves that work to others.
+// Neither does a relay on the local backend, because it only claims for its own process.
 
 // role is how a relay reacts to notifications.
 type role int32

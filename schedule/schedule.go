@@ -35,8 +35,11 @@ var ErrInvalid = feature.ErrInvalid
 // The new times start now. A time that was already due still fires, so saving the same spec again has no effect, and
 // nothing depends on how far behind the relays are. Until your transaction ends, only this key waits.
 //
-// If you also fire events for ordered receivers in that transaction, call Set first, because the other order slows the
-// relays down. At REPEATABLE READ or SERIALIZABLE, Set can get a serialization failure if the key has just fired.
+// If the same transaction also fires events for ordered receivers, call Set before you fire them. Doing it afterwards
+// slows down the relays.
+//
+// At REPEATABLE READ or SERIALIZABLE, Set and [Delete] can get a serialization failure if the key has just fired or
+// changed. On MySQL, two transactions that create the same key can deadlock. In both cases, retry the transaction.
 func Set(ctx context.Context, st store.Store, tx waybill.Tx, name, key, spec string) error {
 	change := feature.KeyChange{Schedule: name, Key: key, Spec: spec, Now: testhook.Of(st).ScheduleTime()}
 	return describe("set", name, key, feature.SetKey(ctx, st, tx, change))

@@ -154,8 +154,9 @@ func (o *Outbox) PublishNow(
 	})
 }
 
-// Event turns a message into an event that Waybill fires later, so that you can return it from the function of
-// [waybill.EveryKey]. It doesn't record anything itself. The arguments and the errors are those of [Outbox.Publish].
+// Event turns a message into an event, without recording anything. To publish the message later, set the result's DueAt
+// and pass it to your store's Fire. To publish it on a schedule, return it from the function of [waybill.EveryKey]. The
+// arguments and the errors are those of [Outbox.Publish].
 func (o *Outbox) Event(exchange, key string, mandatory bool, msg amqp.Publishing) (event waybill.Envelope, err error) {
 	err = o.record(context.Background(), exchange, key, mandatory, false, msg, func(recorded waybill.Event) error {
 		event.Event = recorded

@@ -6,6 +6,11 @@
 // share one database, each with its own queue. The only restriction is that a relay and its worker have to be in the
 // same process, as they are with [bridge.Run]. If you want to separate them, use package [asynq], [river] or [amqp].
 //
+// A worker normally only fetches the messages that it can start. But if a receiver with an order or a limit shares its
+// lane with others, the worker fetches one for every slot. Otherwise each free slot would go to that receiver's
+// backlog, because a claim gets the oldest row first. Relay.Once also leaves a message for every slot, because it won't
+// be there when the worker asks for more.
+//
 // [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
 // [asynq]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/asynq
 // [bridge.Run]: https://pkg.go.dev/github.com/waybill-go/waybill/bridge#Run

@@ -52,7 +52,7 @@ func (r orderRepository) add(ctx context.Context, email string) (order int64, er
 
 type shop struct {
 	orders orderRepository
-	tasks  waybillasynq.Client
+	tasks  waybillasynq.Enqueuer
 }
 
 func (s *shop) placeOrder(ctx context.Context, email string) error {
@@ -80,7 +80,7 @@ func main() {
 	store := must(postgres.Open(ctx, pool, waybill.NewRegistry()))
 	outbox := must(waybillasynq.NewOutbox(store, redis, config))
 	go outbox.Run(ctx)
-	tasks := outbox.TxOptional()
+	tasks := outbox.Enqueuer()
 
 	go http.ListenAndServe(os.Getenv("LISTEN"), &shop{orderRepository{pool}, tasks})
 

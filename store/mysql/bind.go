@@ -19,6 +19,10 @@ import (
 // and cannot share one with other statements. If a statement has to be prepared anyway, they become parameters too: see
 // request.withParameters.
 //
+// Claims and takes don't have any parameters. Neither does the ack of a successful run, unless it has a target, a key
+// or a stored result. Every distinct statement uses up a row in the server's digest table, so the store keeps their
+// number small. For example, it names savepoints after their nesting depth.
+//
 // A text can have these parts:
 //
 //	@name, $1      a value; a slice is a list without brackets, and a [][]any is a list of rows

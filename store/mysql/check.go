@@ -170,6 +170,8 @@ func (s settings) check(allowReadOnly bool) error {
 
 // checkViews tries what view.go relies on, because no list of products and proxies could be complete. It also opens the
 // reserve. It passes if it cannot be tried, as while a backup locks the tables.
+//
+// That way, Waybill can refuse unsuitable proxies and products without having to know them by name.
 func (s *step) checkViews() error {
 	_ = s.db.pools.reserve.PingContext(s.ctx) // the next lookup tries again
 	args := named.Args{"digest": rand.Text()[:16]}

@@ -19,6 +19,10 @@ import (
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
+// The rows of waybill_key only serve as locks. Another connection inserts and commits them, so that they can never be
+// rolled back. They have serial ids, so a new row never falls into a locked gap, and relays delete them once they are
+// 10 minutes old. For an ordered key, the store only takes the lock, and doesn't search for the key.
+
 // These are the values of store.Key.Place. They are part of a key's digest, so all releases must agree on them.
 const (
 	sharedRate      = -4

@@ -20,6 +20,10 @@ import (
 
 // MySQL has no notifications, so one statement for the whole process polls for the rows that have just become due, and for
 // new placeholders and incoming rows. It notifies a lane if one of them is new.
+//
+// The poll can't simply look for higher ids, because transactions don't commit in the order of their ids. It leaves
+// rows that have been due for longer than watchedTime to the relay's regular poll, because otherwise a paused
+// receiver's backlog would keep waking the relay up.
 
 const (
 	watchedTime = 10 * time.Second

@@ -10,8 +10,27 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-// InnoDB locks each row that a statement reads, and the gap around a missing one. So a step finds rows without locks, and
-// then locks them by primary key with the functions of this file. docs/mysql-store.md has the rules.
+// InnoDB locks every row that a statement reads, so a statement that scans would have to wait for the uncommitted rows
+// of producers, the transactions that are firing events. At REPEATABLE READ, locking a row that doesn't exist also
+// locks the gap around it, and producers couldn't insert there. All writes to events, deliveries and the history
+// therefore follow three rules:
+//
+//  1. Find rows without locks. Then lock them by primary key with the functions of this file, and check the condition
+//     again.
+//  2. In a statement that locks, use FORCE INDEX (PRIMARY), read a column that isn't in any index, and list fewer than
+//     1,000 ids. Otherwise the server scans the table if it is small, whatever the hint says.
+//  3. In the application's transaction, lock only rows that exist.
+//
+// TestNoStatementWaitsForAProducer checks each statement. Features follow the rules through sqldb.Selection.
+//
+// To avoid deadlocks, every call takes its locks in the same order: first keys (sorted as text), then events, and then
+// deliveries or their history. The one exception is a replay, which only learns the keys of its new deliveries after it
+// has locked the event.
+//
+// A fixed order isn't enough, because an application can replace several tasks in whatever order it likes. So an
+// operator's action in the store's own transaction yields, as sqldb.Yield describes. It only blocks on its first lock.
+// For any later one, it polls with SKIP LOCKED for about 0.1 seconds, so that InnoDB never sees it waiting. If the row
+// is still locked by then, it rolls back and starts again.
 
 // stopsAtItsEnd is a condition for a read of a range in an index of deliveries. If the index has all columns of a statement,
 // InnoDB skips the uncommitted rows after the range before it notices the end. So each idle receiver would read the whole

@@ -12,6 +12,20 @@
 // your isolation level. Read docs/mysql.md before you go to production, because savepoints and deadlocks need some care
 // on MySQL. That page also explains which grants and how many connections you need.
 //
+// # Rare delays
+//
+//   - While a large import is uncommitted, every poll of its lane has to skip those rows.
+//   - While any long transaction on the server keeps its snapshot, InnoDB can't purge finished deliveries, and relays
+//     have to skip them. After 30,000 deliveries, a poll takes about 13 ms instead of 2, until that transaction ends.
+//   - If a machine that runs Waybill is lost, its locks stay on the server until the wait_timeout of the store's
+//     connections expires. That timeout is normally a minute. For a receiver's transaction, it is the longest Timeout
+//     of your OnTx receivers plus five minutes.
+//   - If the server crashes during a claim, those deliveries can wait until their queue lease ends.
+//   - If your transactions keep a key locked all the time, incoming rows and subscribers' events with that key wait
+//     until it is free.
+//   - Starting or ending a subscription takes up to 100 ms to take effect, so the subscriber's relay waits that long
+//     when it subscribes, and so does "bridge unsubscribe".
+//
 // # Plumbing
 //
 // In an application, you'll use [Store.Fire], [Store.FireNow] and FireAll to fire events, and [Store.WithTx] to work
@@ -60,6 +74,10 @@ type Options struct {
 	// MaxConns limits all connections of the store together, including those of OnTx receivers: 8 lets 3 of these run at a
 	// time, and 17 lets 10. The minimum is 6. By default, the store opens up to 8 connections for its own work, and one
 	// more for each running OnTx receiver, as long as that leaves at least a tenth of the server's connections free.
+	//
+	// If you set it, FireNow, EnqueueNow, failure events and schedules use the same connections as OnTx receivers, but
+	// the receivers always leave at least one free for them. If many FireNow calls are waiting for a locked key, most
+	// of them roll back and try again, so that they don't tie up all the connections.
 	MaxConns int
 
 	// NotifyInterval is how often a process with relays polls for new deliveries, which takes one statement. By
@@ -143,6 +161,14 @@ func (s *Store) FireNow(ctx context.Context, event any) (int64, error) {
 // package ops, so that their changes commit or roll back with yours.
 //
 // A call that fails undoes its own changes, so the transaction can continue.
+//
+// The functions of package ops use a savepoint for that. They roll back to it after a dry run, or if they fail after
+// writing something, and in both cases the warning about savepoints in docs/mysql.md applies. You can't call ops.Prune
+// in your transaction, and ops.PauseSchedule and its siblings fail if the schedule has fired since your snapshot was
+// taken.
+//
+// If you ignore a deadlock error, this store notices that the transaction is gone, and so does the worker at the end of
+// an OnTx run. On MariaDB, Fire notices too. If your DSN turns autocommit off, only the worker's check still works.
 func (s *Store) WithTx(tx waybill.Tx) *Store { return s.db.withTx(tx).store() }
 
 // StoreFrom returns the store from a receiver's context, so that the receiver can fire more events. It returns nil

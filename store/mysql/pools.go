@@ -19,6 +19,12 @@ import (
 
 // pools share Options.MaxConns. One pool would not do, because receivers need the settings of the program's DSN, and
 // because a call in the program's transaction must not queue behind calls that are waiting for that transaction.
+//
+// The pool transactions serves OnTx runs, FireNow, the relay's services and operators' actions, and gets up to about
+// three quarters of the limit. The store's own statements run at READ COMMITTED and can share a round trip. Calls from
+// inside the program's transaction can always use the reserve, whose statements only look up keys and subscriptions and
+// never wait for that transaction's locks. Without MaxConns, OnTx runs don't count towards the limit, and room.go sizes
+// their pool.
 type pools struct {
 	config   *mysql.Config // as the program has given it
 	registry *waybill.Registry

@@ -19,6 +19,10 @@ import (
 //
 // All processes see a burst in the same instant, and would each take the same free connections. So an answer only allows
 // a small part of them, and the store asks again once it has opened those.
+//
+// The more connections a process has taken, the more it leaves free. For example, with the default max_connections of
+// 151, three processes with 50 slots each run about 35 receivers at a time, and the application can still open almost
+// 30 connections. The extra connections are closed about five seconds after the burst.
 
 const (
 	// assuredRuns may run however full the server is. It is what a MaxConns of defaultConns would allow.

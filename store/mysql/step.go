@@ -11,8 +11,11 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-// step is one call: a transaction on a connection of the store, or a savepoint in the transaction of the store.
-// A write without a result waits in the step until the next read or the commit. A step that only reads has no transaction.
+// step is one call of the store: a transaction on one of its connections, or a savepoint in the caller's transaction.
+//
+// A step locks rows, decides in Go, and then writes. It buffers its writes until the next read or the commit, so a
+// typical step takes two round trips: "BEGIN; SELECT … FOR UPDATE", and "UPDATE …; COMMIT". A step that only reads
+// doesn't have a transaction.
 type step struct {
 	ctx     context.Context
 	db      *database

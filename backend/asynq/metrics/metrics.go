@@ -56,6 +56,9 @@ type QueueMetricsCollector struct {
 
 // NewQueueMetricsCollector returns a collector that you can register with Prometheus, even while the database or Redis
 // is down. It panics if the Inspector is nil.
+//
+// With a million tasks waiting in PostgreSQL and a full pool, a scrape takes about a second on two cores. To measure
+// that, run "go test -run '^$' -bench Scrape/full -waiting 1000000" in this package.
 func NewQueueMetricsCollector(inspector *waybillasynq.Inspector) *QueueMetricsCollector {
 	if inspector == nil {
 		panic("metrics: the Inspector is nil: check the error of NewInspector")

@@ -6,6 +6,17 @@
 // docs/operate/upgrade-format-1.md has the steps of the upgrade, and refers to the lists below. Each item has the old
 // name on the left of its arrow, and the replacement or the present behaviour on the right.
 //
+// # Commands and files
+//
+//   - migrate down → fails, because migrations only go forward
+//   - SIGHUP reloads the receivers → restart the process instead
+//   - river+sqlite:, or river: with SQLite → they fail; use local: instead
+//   - river: without a schema → uses the search_path; to keep your old tables, write river:?schema=waybill_river
+//   - site: relay → only works if all the lane's receivers have it; otherwise workers run the receiver
+//   - max_attempts defaults to 5, and cap to 1h → both defaults are higher; see docs/failures.md
+//   - handoff_lease defaults to the receiver's lease → the queue lease has its own default
+//   - /livez and /readyz respond with JSON → they respond with text, and the same status codes
+//
 // # Flags and URLs
 //
 //   - --wake-interval, --orphan-after, --strict, their variables, ?passive, ?poll_only → ignored with a warning

@@ -5,10 +5,15 @@
 // a database connection of its own: see package heartbeat. When the process dies, its kernel closes that connection, and
 // the server frees the lock. A lock can also be freed for other reasons, so a process counts as killed only if
 //
-//   - it has reported that no proxy is in between, because a proxy's death looks the same;
-//   - the server has not restarted or failed over since;
-//   - its last heartbeat is recent, so that no timeout of the network can have ended the connection; and
-//   - it has not withdrawn the lock, although the database has been answering quickly for several seconds.
+//   - it has reported that no proxy is in between, because a proxy's death looks the same. It knows that if the client
+//     port that the server saw matches its own;
+//   - the server has not restarted or failed over since, which frees all locks at once;
+//   - its last heartbeat is recent, so that no timeout of the network can have ended the connection. That means 2
+//     minutes, or 30 seconds for another host on MySQL, where Waybill can't lengthen the server's TCP keepalive;
+//   - four checks in a row have found the lock free, and the heartbeat still refers to it. If someone had only ended
+//     the connection, the process would have withdrawn the lock; and
+//   - none of these checks was more than half a second late, because a slow database or a frozen relay leaves the
+//     process no time to withdraw it. Otherwise the count starts again.
 //
 // In any other case its leases stay as they are.
 package killed

@@ -3,6 +3,15 @@
 //
 // The first rows decide the separator, the header, the columns and their units, and the rest is read in one pass. If
 // something can be read in two ways, the error names the flag that settles it.
+//
+//   - Up to 2% of the rows can have an unreadable value, such as nan or a negative run time. The answer reports how
+//     many there were, and the line of the first. If there are more, the file is refused.
+//   - Several series are added up if a column names them, or if their headers only differ in Prometheus labels.
+//   - A name such as "enqueued" fits a rate as well as a count. It is taken as a count, and the answer says so in its
+//     first line until the user passes --count-unit.
+//   - An interval without a value has no jobs, except in a running total, where the next value includes them.
+//   - If the counts add up to more than [MaxRows], "bridge size" replays the busiest periods job by job, and the rest
+//     by its counts. "bridge simulate" refuses such a file.
 package files
 
 import (

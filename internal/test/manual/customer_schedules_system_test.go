@@ -30,10 +30,16 @@ type ReportDue struct {
 	At       time.Time
 }
 
-func declareReports(reg *waybill.Registry) {
+func declareReportEvents(reg *waybill.Registry) {
 	waybill.Declare[ReportDue](reg, "report.due")
 	waybill.EveryKey(reg, "report", func(customer string, at time.Time) (ReportDue, error) {
 		return ReportDue{customer, at}, nil
+	})
+}
+
+func declareReports(reg *waybill.Registry, outbox *waybillasynq.Outbox) {
+	waybill.EveryKey(reg, "report", func(customer string, _ time.Time) (waybill.Envelope, error) {
+		return outbox.Event(asynq.NewTask("report:send", []byte(customer)), asynq.MaxRetry(3))
 	})
 }
 
@@ -97,16 +103,6 @@ func mailReport(ctx context.Context, pool *pgxpool.Pool, due ReportDue, sent *[]
 	return err
 }
 
-func declareDigests(reg *waybill.Registry, outbox *waybillasynq.Outbox) {
-	waybill.EveryKey(reg, "digest", func(user string, _ time.Time) (waybill.Envelope, error) {
-		return outbox.Event(asynq.NewTask("digest", []byte(user)), asynq.MaxRetry(3))
-	})
-}
-
-func saveDigestTime(ctx context.Context, st *postgres.Store, tx pgx.Tx, user, cronspec string) error {
-	return schedule.Set(ctx, st, tx, "digest", user, cronspec)
-}
-
 func TestExamplesOfCustomerSchedules(t *testing.T) {
 	t.Parallel()
 	for _, heading := range []string{"# A schedule", "## Build a", "## Spread", "## Move existing"} {
@@ -119,7 +115,7 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 		}
 	}
 	ctx, pool, reg := t.Context(), services.Pool(t, services.Postgres(t)), waybill.NewRegistry()
-	declareReports(reg)
+	declareReportEvents(reg)
 	var reportsSent []time.Time
 	waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, pool, due, &reportsSent) })
 	_, err := postgres.Migrate(ctx, pool)
@@ -155,7 +151,7 @@ func TestExampleOfARepeatForm(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry()
-		declareReports(reg)
+		declareReportEvents(reg)
 		sent := map[string][]string{}
 		waybill.On(reg, "report.mail", func(_ context.Context, due ReportDue) error {
 			sent[due.Customer] = append(sent[due.Customer], due.At.Format("01-02T15"))
@@ -205,7 +201,7 @@ func TestCustomerWhoSignsUpAgainGetsReports(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry()
-		declareReports(reg)
+		declareReportEvents(reg)
 		var sent []time.Time
 		waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, pool, due, &sent) })
 		st, err := postgres.Open(ctx, pool, reg)
@@ -233,29 +229,29 @@ func TestCustomerWhoSignsUpAgainGetsReports(t *testing.T) {
 	})
 }
 
-func TestExampleOfAPeriodicTaskManager(t *testing.T) {
+func TestExamplesOfPeriodicTasks(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "customer_schedules_system_test.go", "asynq-outbox.md", "## Periodic tasks")
 	reg := waybill.NewRegistry()
 	st, tx := waybilltest.Postgres(t, services.Pool(t, services.Postgres(t)), reg)
-	outbox, err := waybillasynq.NewOutbox(st, asynqtest.Redis(t), asynq.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	declareDigests(reg, outbox)
-	var digests []string
+	outbox, outboxErr := waybillasynq.NewOutbox(st, asynqtest.Redis(t), asynq.Config{})
+	noError(t, outboxErr)
+	declareReports(reg, outbox)
+	task := asynq.NewTask("sessions:clean", nil)
+	err := outbox.Every("cleanup", "0 3 * * *", task) // instead of scheduler.Register("0 3 * * *", task)
+	noError(t, err)
+	ran := map[string]int{}
 	asynqtest.Serve(t, outbox, asynq.HandlerFunc(func(_ context.Context, task *asynq.Task) error {
-		digests = append(digests, string(task.Payload()))
+		ran[fmt.Sprintf("%s(%s)", task.Type(), task.Payload())]++
 		return nil
 	}))
-	if err := saveDigestTime(t.Context(), st, tx, "ann", "@every 24h"); err != nil {
-		t.Fatal(err)
-	}
+	noError(t, saveSettings(t.Context(), st, tx, "ann", "0 6 * * *", "Asia/Tokyo"))
+
 	for range 2 {
 		waybilltest.Advance(t, st, 24*time.Hour)
 		waybilltest.Deliver(t, st)
 	}
-	if fmt.Sprint(digests) != "[ann ann]" {
-		t.Errorf("tasks ran for %q", digests)
+	if got, want := fmt.Sprint(ran), "map[report:send(ann):2 sessions:clean():2]"; got != want {
+		t.Errorf("ran %s, want %s", got, want)
 	}
 }

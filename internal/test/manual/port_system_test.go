@@ -157,7 +157,7 @@ func TestTheOrderAndItsEventCommitTogether(t *testing.T) {
 
 func TestOpenEitherDatabase(t *testing.T) {
 	t.Parallel()
-	checkExample(t, "port_system_test.go", "asynq-details.md", "## If your program supports several databases")
+	checkExample(t, "port_system_test.go", "asynq-details.md", "## With GORM")
 	if _, err := openStore(t.Context(), "pgx", filepath.Join(t.TempDir(), "shop.db"), waybill.NewRegistry()); err == nil {
 		t.Error("an unknown driver has opened a store")
 	}

@@ -8,11 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hibiken/asynq"
+
 	"github.com/waybill-go/waybill"
+	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/waybilltest"
+	"github.com/waybill-go/waybill/waybilltest/asynqtest"
 )
 
 func quotaExample(reg *waybill.Registry, syncToCRM func(context.Context, OrderPlaced) error) {
@@ -55,8 +61,7 @@ func (c *countingCRM) peak() (most int) {
 func TestExamplesKeepTheQuota(t *testing.T) {
 	t.Parallel()
 	const page, quota, requests = "concurrency-and-rates.md", 100, 400
-	checkExample(t, "quota_system_test.go", page, "")
-	checkExample(t, "quota_system_test.go", page, "## Share one quota")
+	checkExample(t, "quota_system_test.go", page, "## Limit a receiver")
 	for name, declare := range map[string]func(*waybill.Registry, *countingCRM) (receivers int){
 		"one receiver": func(reg *waybill.Registry, crm *countingCRM) int { quotaExample(reg, crm.call); return 1 },
 		"with keys":    func(reg *waybill.Registry, crm *countingCRM) int { declareSync(reg, crm.call); return 1 },
@@ -92,5 +97,53 @@ func TestExamplesKeepTheQuota(t *testing.T) {
 				t.Errorf("the CRM got %d of %d requests, and up to %d in one second", len(crm.calls), requests, crm.peak())
 			}
 		})
+	}
+}
+
+func limitCRM(st store.Store, redis asynq.RedisConnOpt, config asynq.Config) (*waybillasynq.Outbox, error) {
+	flows := waybillasynq.Flows{"crm": {Limit: waybill.Limit{Rate: 90, Burst: 5}}}
+	return waybillasynq.NewOutbox(st, redis, config, waybillasynq.OutboxOptions{Flows: &flows})
+}
+
+func shareCRM(st store.Store, redis asynq.RedisConnOpt, config asynq.Config) (*waybillasynq.Outbox, error) {
+	crm := waybill.Flow{SharedRate: "crm", Limit: waybill.Limit{Rate: 80, Burst: 5}}
+	flows := waybillasynq.Flows{"crm-import": crm, "crm-update": crm}
+	return waybillasynq.NewOutbox(st, redis, config, waybillasynq.OutboxOptions{Flows: &flows})
+}
+
+// The store's clock only moves in Advance, so the test counts the tasks of exactly one second.
+func TestExamplesLimitTasks(t *testing.T) {
+	t.Parallel()
+	const quota, tasks, steps = 100, 120, 20
+	for _, c := range []struct {
+		heading   string
+		newOutbox func(store.Store, asynq.RedisConnOpt, asynq.Config) (*waybillasynq.Outbox, error)
+		queues    []string
+	}{
+		{"# Limit concurrency", limitCRM, []string{"crm"}},
+		{"## Share one quota", shareCRM, []string{"crm-import", "crm-update"}},
+	} {
+		checkExample(t, "quota_system_test.go", "concurrency-and-rates.md", c.heading)
+		config := asynq.Config{Queues: map[string]int{}}
+		for _, queue := range c.queues {
+			config.Queues[queue] = 1
+		}
+		st := waybilltest.SQLite(t, waybill.NewRegistry())
+		outbox, err := c.newOutbox(st, asynqtest.Redis(t), config)
+		noError(t, err)
+		asynqtest.Serve(t, outbox, asynq.HandlerFunc(func(context.Context, *asynq.Task) error { return nil }))
+		for i := range tasks {
+			_, err := outbox.Enqueuer().Enqueue(asynq.NewTask("crm:sync", nil), asynq.Queue(c.queues[i%len(c.queues)]))
+			noError(t, err)
+		}
+
+		ran := waybilltest.Deliver(t, st).Succeeded
+		for range steps {
+			waybilltest.Advance(t, st, time.Second/steps)
+			ran += waybilltest.Deliver(t, st).Succeeded
+		}
+		if ran > quota || ran < quota*3/4 {
+			t.Errorf("%s: %d tasks ran in one second, want most of the quota of %d", c.queues, ran, quota)
+		}
 	}
 }

@@ -63,7 +63,7 @@ func (l *lines) get() []string {
 	return slices.Clone(l.all)
 }
 
-// The section "With GORM" of docs/asynq-details.md.
+// GORM shares the pool as in docs/firing.md, and its migrations and logger behave as docs/asynq-details.md says.
 func TestGORMWithAsynqOutboxOnOnePool(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
@@ -73,7 +73,6 @@ func TestGORMWithAsynqOutboxOnOnePool(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expectExample(t, "gorm_asynq_test.go", "asynq-details.md", "With GORM")
 
 	pool, err := pgxpool.New(ctx, services.Postgres(t)+"&pool_max_conns=12")
 	check(err)
