@@ -207,6 +207,11 @@ func (o *Outbox) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return o.runOn(ctx, connection)
+}
+
+// runOn runs the relay and its sender, and closes the connection when they have stopped.
+func (o *Outbox) runOn(ctx context.Context, connection *Backend) error {
 	s := newSender(o.store, connection.publishers, o.options.Logger)
 	s.gathering.length = cmp.Or(o.options.GatherFor, defaultGathering)
 	var hooks relay.Hooks
