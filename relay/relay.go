@@ -297,10 +297,18 @@ func (r *Relay) pollAndWait(ctx context.Context) {
 	}
 }
 
+// Members of a shared rate claim one at a time, and one that gave up would miss the whole round of Once. The retries are
+// limited because the other member's relay may be frozen.
+const (
+	busyRetries = 100
+	busyWait    = 20 * time.Millisecond
+)
+
 // pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed. Expired rows don't
 // count, because one claim can drop more of them than the whole limit.
 func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err error) {
 	r.lane = laneState{}
+	retriesLeft := busyRetries
 	for total := 0; ctx.Err() == nil; {
 		batch := r.config.BatchSize
 		if limit > 0 {
@@ -313,7 +321,14 @@ func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err erro
 		}
 		total += claimed - (r.expiry.total - expiredBefore)
 		keysWait := claimed > 0 && !r.lane.again.at.IsZero() // they continue if their runs have ended
-		if (!more && !keysWait) || (limit > 0 && total >= limit) {
+		switch {
+		case limit > 0 && total >= limit:
+			return true, nil
+		case more || keysWait:
+		case retriesLeft > 0 && r.port.FoundSharedRateBusy(r.lane.receivers):
+			retriesLeft--
+			clock.Sleep(ctx, busyWait)
+		default:
 			return true, nil
 		}
 	}

@@ -235,6 +235,10 @@ func (d *database) AckStartsOthers(receiver string) bool {
 	return d.requester.NeedsRequests(d.turns, receiver)
 }
 
+func (d *database) FoundSharedRateBusy(receivers []string) bool {
+	return d.turns.FoundSharedRateBusy(receivers)
+}
+
 func (d *database) ForgetRules() {
 	d.turns.Forget()
 	d.requester.Forget()

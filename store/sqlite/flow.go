@@ -170,6 +170,10 @@ func (c claimer) CopySettings(former, receiver string) error {
 	return c.Write(c.ctx, sqldb.Exec(copyRulesSQL, named.Args{"former": former, "receiver": receiver}))
 }
 
+func (d *database) FoundSharedRateBusy(receivers []string) bool {
+	return d.turns.FoundSharedRateBusy(receivers)
+}
+
 func (d *database) ForgetRules() {
 	d.turns.Forget()
 	d.requester.Forget()

@@ -199,6 +199,8 @@ func (foreign) Interrupted(context.Context, []int64) ([]int64, error) { return n
 
 func (foreign) ForgetRules() {}
 
+func (foreign) FoundSharedRateBusy([]string) bool { return false }
+
 func (foreign) LockKeys(context.Context, func(func(any) error) error) error { return nil }
 
 func (foreign) AwaitReplays(context.Context, store.Filter) error { return nil }

@@ -80,6 +80,9 @@ type Driver interface {
 	AckStartsOthers(receiver string) bool
 	// ForgetRules makes the next claim and the next ack read the rules of order and limits again.
 	ForgetRules()
+	// FoundSharedRateBusy reports whether a claim has skipped one of the receivers since the last call, because another
+	// member of its shared rate was claiming.
+	FoundSharedRateBusy(receivers []string) bool
 	// LockKeys locks the ordered keys of events until the store's transaction ends. It is for events that
 	// need several calls of FireAll, because each of those sorts only its own keys. It calls events only
 	// if a receiver is ordered.

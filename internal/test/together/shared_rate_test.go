@@ -1,6 +1,7 @@
 package together
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,16 +10,19 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/ready"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -76,6 +80,44 @@ func TestLanesWithSeveralRelaysShareARate(t *testing.T) {
 			s.Errorf("got %v in 4 s, want 12 of a", runs)
 		}
 	})
+}
+
+// sink is a queue that accepts every message, although it has no workers.
+type sink struct{ backend.TaskBackend }
+
+func (sink) Enqueue(context.Context, string, []waybill.Message) error { return nil }
+
+func TestOnceWaitsBrieflyForTheClaimOfAnotherMember(t *testing.T) {
+	t.Parallel()
+	stores.EachServer(t, func(t *testing.T, db *stores.Database) { // in SQLite, any writer waits for all others
+		s := newShop(t, db)
+		declared := s.members("a b", sharing(waybill.Limit{Rate: 10}))
+		st := s.open(declared...)
+		ofB := must(relay.New(relay.Config{Store: st, Backend: sink{local.New()}, Lane: "b", Logger: s.logger}))(s)
+		enqueuedBeside := func(claimTakes time.Duration) int {
+			s.fireMany(st, "a", 1)
+			s.fireMany(st, "b", 1)
+			locked, ended := make(chan struct{}), make(chan error)
+			go func() {
+				ended <- port.Of(s.open(declared...)).RelayTransaction(s.Context(), func(ctx context.Context, _ any, in store.Store) error {
+					_, err := in.Claim(ctx, store.ClaimRequest{Relay: "other", Receivers: []string{"a"}, Limit: 1, Lease: time.Hour})
+					close(locked)
+					time.Sleep(claimTakes)
+					return err
+				})
+			}()
+			<-locked
+			enqueued := must(ofB.Once(s.Context(), 0))(s)
+			must(0, <-ended)(s)
+			return enqueued
+		}
+		if n := enqueuedBeside(100 * time.Millisecond); n != 1 {
+			t.Errorf("Once has enqueued %d deliveries beside a short claim, want 1", n)
+		}
+		if n := enqueuedBeside(3 * time.Second); n != 0 {
+			t.Errorf("Once has enqueued %d deliveries beside a frozen claim, want it to give up", n)
+		}
+	}, testDatabase)
 }
 
 func TestFormerNameSharesTheRate(t *testing.T) {

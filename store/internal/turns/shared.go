@@ -87,6 +87,7 @@ func (c *claim) lockShared() (locked bool, err error) {
 	read := sharedrate.Read(c.db, &rows, c.sharedRate, whole)
 	locked, err = c.tables.LockShared(c.sharedRate, read)
 	c.all.shared = balancesOf(whole, rows)[stored.OwnKey]
+	c.foundBusy = !locked
 	return locked, err
 }
 
@@ -153,10 +154,10 @@ func (a *allowance) refillShared(released int) {
 		return
 	}
 	// What was reserved at a high rate could take hours to run, or to pay off, after the rate has been lowered.
-	excess := max(a.Reserved.Runs-a.batch(), 0)
+	excess := max(a.Reserved.Runs-a.mostReserved(), 0)
 	a.Reserved.Runs -= excess
-	a.shared.giveBack(released + excess)
-	a.shared.refill(a.now, a.limit) // comes last, because it caps the balance at one burst
+	a.shared.giveBack(released + excess) // before the refill, which caps the balance at one burst
+	a.shared.refill(a.now, a.limit)
 	if a.Reserved.Runs > 0 { // the rate may have been raised, or the clock set back
 		a.Reserved.At = clock.EarliestSet(a.Reserved.At, a.sharedReaches(0))
 	}
@@ -197,6 +198,7 @@ func (a *allowance) spendShared() {
 		a.Reserved = flowrows.Reservation{}
 	default:
 		a.shared.take(1)
+		a.ReserveFor = max(a.ReserveFor-a.limit.TimeFor(1), 0) // this run counts towards its part
 	}
 }
 
@@ -206,7 +208,7 @@ func (a *allowance) waitsForShared() bool { return a.sharedRoom() == 0 && a.ownR
 // reserve returns when its next runs may start. It never has more than one reservation.
 func (a *allowance) reserve() time.Time {
 	if a.Reserved.Runs == 0 {
-		runs := min(a.batch(), a.ownRoom())
+		runs := min(a.mostReserved(), a.ownRoom())
 		a.shared.take(runs)
 		a.Reserved = flowrows.Reservation{Runs: runs, At: a.sharedReaches(0)}
 	}
