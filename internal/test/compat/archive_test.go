@@ -31,6 +31,7 @@ func TestListsKeepTheArchivedFacts(t *testing.T) {
 	checkArchive(t, "74301cee", "25b5fe35a3d3d9fe2689ec2fd597f6768f2422bd54f56d1e3bcf1901e7a3ea41")
 	checkArchive(t, "79014ad7", "5c0aa4b335c099551e31bae2f190722d17c0e99f0891a4610955c53cc8ad8406")
 	checkArchive(t, "96a121b1", "be4e16d367b4f5403fb95bdc447e7fb3f1f364a65462de52f7a2aa29a2c575d5")
+	checkArchive(t, "e5e51f8f", "9da92546bde8828cfbc3642292977f68013e4c6960279160c170a24a11c86020")
 }
 
 // corrected has the wrong results that CHANGELOG.md names, by their list.

@@ -25,7 +25,7 @@ import (
 // The command bridge of 0.12.0 and that of today take turns, before and after the migration. Their user only has the
 // grants from before it. Neither release may report any trouble.
 func TestCommandsAreQuietOnFormats9And10(t *testing.T) {
-	released, current := release.Build(t, "96a121b1", "cmd/bridge"), release.Build(t, release.Checkout, "cmd/bridge")
+	released, current := release.Build(t, lastOfFormat9, "cmd/bridge"), release.Build(t, release.Checkout, "cmd/bridge")
 	onTheWallClock(t, func(b *testBundle) {
 		destination := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 		b.Cleanup(destination.Close)

@@ -17,7 +17,11 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-const lastRelease = "96a121b1" // 0.12.0
+const (
+	lastRelease   = "e5e51f8f" // 0.13.0
+	lastOfFormat9 = "96a121b1" // 0.12.0
+	newestFormat  = "10"
+)
 
 const millionSQL = `
 WITH events AS (
@@ -63,22 +67,23 @@ func TestRollingUpgrade(t *testing.T) {
 	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
 }
 
-// Programs of the last release are replaced one by one, with a migration under load and a rollback in between.
+// Programs of the last release are replaced one by one, with a call of Migrate under load and a rollback in between.
 func TestRollingUpgradeOnEachQueue(t *testing.T) {
-	upgradeOnQueues(t, lastRelease, "9", "asynq", "river", "local", "rabbitmq")
+	upgradeOnQueues(t, lastRelease, newestFormat, "asynq", "river", "local", "rabbitmq")
 }
 
 func TestRollingUpgradeThatSkipsARelease(t *testing.T) {
+	t.Run("0.12.0", func(t *testing.T) { upgradeOnQueues(t, lastOfFormat9, "9", "asynq") })
 	t.Run("0.11.0", func(t *testing.T) { upgradeOnQueues(t, "79014ad7", "9", "asynq") })
 	t.Run("0.10.0", func(t *testing.T) { upgradeOnQueues(t, "74301cee", "9", "asynq") })
 	t.Run("0.9.0", func(t *testing.T) { upgradeOnQueues(t, "8b2c6d6c", "8", "asynq") })
 	t.Run("0.8.0", func(t *testing.T) { upgradeOnQueues(t, "432d472f", release080, "asynq") })
 }
 
-// The programs' role gets no grant after the migration, and the last release ends up running alone again.
+// The programs' role gets no grant after the migration, and 0.12.0 ends up running alone again.
 func TestRollingUpgradeWithTheGrantsFromBefore(t *testing.T) {
 	b := setup(t, "postgres").load(9)
-	released, current := b.buildBoth("shop", lastRelease)
+	released, current := b.buildBoth("shop", lastOfFormat9)
 	role, url := b.userOfFormat9()
 	b.source = url
 	start := b.shops("asynq")
@@ -96,12 +101,12 @@ func TestRollingUpgradeWithTheGrantsFromBefore(t *testing.T) {
 	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
 }
 
-// The shop starts to use schedules with keys and a shared rate, goes back to the last release until those keys are overdue,
+// The shop starts to use schedules with keys and a shared rate, goes back to 0.12.0 until those keys are overdue,
 // and returns. Its role only has the grants from before the migration.
 func TestRollingUpgradeAndRollbackWithTheFeaturesOfFormat10(t *testing.T) {
 	const main = "internal/test/upgrade/testdata/shop"
 	b := setup(t, "postgres").load(9)
-	released, current := b.buildBoth("shop", lastRelease)
+	released, current := b.buildBoth("shop", lastOfFormat9)
 	withFeatures := release.BuildWithTags(b, "features", release.Checkout, main)
 	role, url := b.userOfFormat9()
 	b.source = url
@@ -121,9 +126,33 @@ func TestRollingUpgradeAndRollbackWithTheFeaturesOfFormat10(t *testing.T) {
 	time.Sleep(time.Minute)
 	b.awaitOrders(300)
 	deploy(withFeatures)
+	b.closeShopWithFeatures(older, newer)
+}
+
+// Both releases fire the same keys and spend the same shared rate, side by side and alone. Keys are due once a minute, so
+// the fleet stays mixed for that long during the upgrade.
+func TestRollingUpgradeAndRollbackWithKeysAndASharedRate(t *testing.T) {
+	const main = "internal/test/upgrade/testdata/shop"
+	b := setup(t, "postgres").load(newestFormat)
+	released := release.BuildWithTags(b, "features", lastRelease, main, main)
+	current := release.BuildWithTags(b, "features", release.Checkout, main)
+	start := b.shops("asynq")
+	older, newer := start(released), start(released)
+	for i, program := range []string{current, current, released, released} {
+		b.stop(older)
+		older, newer = newer, start(program)
+		if i == 0 {
+			time.Sleep(time.Minute)
+		}
+	}
+	b.closeShopWithFeatures(older, newer)
+}
+
+func (b *testBundle) closeShopWithFeatures(older, newer *process.Process) {
 	b.closeShop()
 	time.Sleep(time.Minute)
-	poll.Until(b, "all schedules have ended", func() bool { return b.rows("SELECT count(*) FROM new.schedule_key")[0] == "0" })
+	const remindersSQL = "SELECT count(*) FROM new.schedule_key WHERE schedule = 'reminder'"
+	poll.Until(b, "all schedules have ended", func() bool { return b.rows(remindersSQL)[0] == "0" })
 	b.stop(older)
 	b.stop(newer)
 	b.Logf("%d orders had a schedule", b.orders("has_schedule"))
@@ -147,7 +176,7 @@ func upgradeOnQueues(t *testing.T, commit, recorded string, queues ...string) {
 			older, newer := start(released), start(released)
 			for i, program := range []string{current, released, current, current} {
 				if i == 1 {
-					b.equal("the migration has changed the tables", b.migrate(), true)
+					b.equal("the migration has changed the tables", b.migrate(), recorded != newestFormat)
 				}
 				b.stop(older)
 				older, newer = newer, start(program)
