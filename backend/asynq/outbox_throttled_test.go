@@ -31,7 +31,7 @@ func TestStatusReportsAThrottledTaskType(t *testing.T) {
 				t.Errorf("after a minute, the status reports %q", got)
 			}
 			time.Sleep(6 * time.Minute)
-			if got := b.problems(); !strings.Contains(got, "throttled") {
+			if got := b.problems(); !strings.Contains(got, "throttled") || !strings.Contains(got, "set a Key or return Snooze") {
 				t.Errorf("the status reports %q", got)
 			}
 		})

@@ -3,6 +3,7 @@ package problem
 import (
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -47,12 +48,18 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 				fix = command.All(pause.Fix, fix)
 			}
 		}
+		advice := "Nothing is lost. To try again without waiting:"
+		if stored.AsynqQueue(r.Key) != "" {
+			advice = "A task that returns Defer pauses its Key, or its whole type if it has none. Run `" +
+				command.List("retrying", r.Key) + "` to see those tasks. If they all belong to one customer, " +
+				"set a Key or return Snooze, so that the others keep running. To try again without waiting:"
+		}
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, Finding{
 			Kind: Throttled, Since: since, Deliveries: deliveries, RetryNow: true,
 			What:    what + ": " + wait,
 			Details: []string{phrase.Brief(reason)},
-			Remedy:  Remedy{Advice: "Nothing is lost. To try again without waiting:", Command: fix},
+			Remedy:  Remedy{Advice: advice, Command: fix},
 		}))
 	}
 	return found
