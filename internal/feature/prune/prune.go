@@ -64,7 +64,8 @@ func (p *Pruner) Run(ctx context.Context, report func(error)) {
 	var current pass
 	for wait := min(p.every, firstWait); clock.Sleep(ctx, wait); {
 		if current.isOver() {
-			current = pass{began: time.Now(), refusalPause: refusalPause}
+			repeatsRefusals := current.splitter.Skipped != nil
+			current = pass{began: time.Now(), refusalPause: refusalPause, slowsDown: repeatsRefusals}
 		}
 		wait = p.every
 		if err := p.prune(ctx, &current, report); err != nil {
@@ -84,16 +85,17 @@ type pass struct {
 
 	splitter     Splitter
 	refusalPause time.Duration // 0 for Once, which has only seconds
+	slowsDown    bool          // the pass before it has skipped events
 }
 
 func (p pass) isOver() bool {
 	return time.Since(p.began) >= min(time.Duration(p.idle/idleBatches)*time.Minute, longestPass)
 }
 
-// pauseAfterRefusal grows with each refusal, because the server logs all of them. But newer events wait for the pass, so
-// after longestPass it goes on at full speed.
+// pauseAfterRefusal grows with each refusal, because the server logs all of them again in every pass. But newer events wait
+// for the pass. So the first one runs at full speed, in case the process doesn't live long, and so does any after longestPass.
 func (p pass) pauseAfterRefusal() time.Duration {
-	if time.Since(p.began) >= longestPass {
+	if !p.slowsDown || time.Since(p.began) >= longestPass {
 		return p.refusalPause
 	}
 	return min(time.Duration(p.splitter.refusals)*p.refusalPause, longestRefusalPause)

@@ -126,28 +126,28 @@ func (s countsRefusals) Prune(ctx context.Context, request store.PruneRequest) (
 
 func TestManyEventsThatCannotBeDeletedDoNotFloodTheServersLog(t *testing.T) {
 	onSQLite(t, func(s *shop) {
-		s.finishLongAgo(150)
-		s.refuse("DELETE", "event", "old.id <= 130")
+		const protected = 250 // a slow pass would take over an hour
+		s.finishLongAgo(protected + 1)
+		s.refuse("DELETE", "event", fmt.Sprint("old.id <= ", protected))
 		st := countsRefusals{s.open(), new(atomic.Int64)}
-		ctx, cancel := context.WithTimeout(s.Context(), 10*time.Minute)
+		ctx, cancel := context.WithCancel(s.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
 		defer cancel()
-		prune.New(st, s.logger, prune.Settings{}).Run(ctx, func(error) {})
-		if n := st.refusals.Load(); n < 1 || n > 110 {
-			s.Errorf("the database has refused %d prunes, want 1 to 110", n)
-		}
-	})
-}
+		running.Go(func() { prune.New(st, s.logger, prune.Settings{}).Run(ctx, func(error) {}) })
 
-func TestManyEventsThatCannotBeDeletedDelayTheOthersByAboutAnHour(t *testing.T) {
-	onSQLite(t, func(s *shop) {
-		s.finishLongAgo(510)
-		s.refuse("DELETE", "event", "old.id <= 500")
-		st := s.open()
-		ctx, cancel := context.WithTimeout(s.Context(), 63*time.Minute)
-		defer cancel()
-		prune.New(st, s.logger, prune.Settings{}).Run(ctx, func(error) {})
-		if left := must(st.Events(s.Context(), store.EventFilter{IDs: []int64{510}}))(s); len(left) > 0 {
-			s.Error("the prune hasn't got past the events that have to stay")
+		time.Sleep(3 * time.Minute)
+		if left := must(st.Events(s.Context(), store.EventFilter{IDs: []int64{protected + 1}}))(s); len(left) > 0 {
+			s.Error("the first pass hasn't got past the events that have to stay")
+		}
+		inOnePass := st.refusals.Swap(0)
+		time.Sleep(10 * time.Minute)
+		if n := st.refusals.Load(); n < 1 || n > 110 {
+			s.Errorf("the database has refused %d prunes in ten minutes, want 1 to 110", n)
+		}
+		time.Sleep(time.Hour)
+		if n := st.refusals.Load(); n < inOnePass {
+			s.Errorf("after an hour, the second pass has only made %d of its %d tries", n, inOnePass)
 		}
 	})
 }
