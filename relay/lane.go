@@ -24,6 +24,8 @@ const readGap = 10 * time.Millisecond
 
 // laneState is what the relay read about its lane.
 type laneState struct {
+	once bool // it is read for a round of Once
+
 	readAt      time.Time // when it has to be read again
 	staleUntil  time.Time // readings that began until then have been used, or may lack rows
 	dueAt       time.Time // until then, claims would find no due row

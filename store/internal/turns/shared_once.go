@@ -9,18 +9,22 @@ import (
 
 // A relay that keeps running comes back when its reservation is due, so a small one gives it an equal part. But with
 // Relay.Once, a member only comes back in the next round, and whoever is first in that round gets all the other runs. So
-// a member that keeps coming late reserves half of what the rate adds while it is away, less what it got without a
-// reservation. It keeps the runs that it can't use yet, so a slow member doesn't cost the others a part of every round.
+// such a member reserves half of what the rate adds between its rounds, less what it got without a reservation. It keeps
+// the runs that it can't use yet, so a slow member doesn't cost the others a part of every round.
 
 const (
-	// lateAfter is longer than a running relay needs to come back for a reservation.
+	// lateAfter tells the next round from a further claim of the same one.
 	lateAfter = 5 * time.Second
 	// longestAbsence limits how long other members wait behind one reservation, which is half of that time.
 	longestAbsence = 5 * time.Minute
 )
 
 // noteReturn measures how long a member was away, if it has come back for the reservation that it was waiting for.
-func (a *allowance) noteReturn() {
+func (a *allowance) noteReturn(once bool) {
+	if !once { // a relay that keeps running can be late too, but the others must not wait behind it for that
+		a.Away, a.ReserveFor = 0, 0
+		return
+	}
 	wasWaiting := a.Waits == flow.Rate && a.Reserved.Runs > 0
 	if !wasWaiting || a.Reserved.At.After(a.now) {
 		return
@@ -31,7 +35,7 @@ func (a *allowance) noteReturn() {
 		return
 	}
 	away := min(a.now.Sub(a.WrittenAt), longestAbsence)
-	a.ReserveFor = min(away, a.Away) / 2 // a single absence is only a restart or a pause
+	a.ReserveFor = min(away, a.Away) / 2 // one long gap is no schedule yet
 	a.Away = away
 }
 

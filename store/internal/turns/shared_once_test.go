@@ -14,6 +14,7 @@ import (
 func inRounds(t *testing.T, test func(*testBundle)) {
 	ten := waybill.Limit{Rate: 10, Per: time.Minute, Burst: 10}
 	onEachStore(t, threeWith(waybill.Flow{Limit: ten}).registry(), func(b *testBundle) {
+		b.once = true
 		b.fireFor("a", "", 80)
 		b.fireFor("b", "", 20)
 		b.plays(3, "a b", runs{"a": 28, "b": 2})
@@ -29,6 +30,17 @@ func TestMembersThatClaimInRoundsGetEqualParts(t *testing.T) {
 	})
 }
 
+// A relay that keeps running comes late if its lane is full of long jobs, or paused.
+func TestRunningRelayThatComesLateHoldsUpNobody(t *testing.T) {
+	ten := waybill.Limit{Rate: 10, Per: time.Minute, Burst: 10}
+	onEachStore(t, threeWith(waybill.Flow{Limit: ten}).registry(), func(b *testBundle) {
+		b.fireFor("a", "", 80)
+		b.fireFor("b", "", 20)
+		b.play(3, "a b")
+		b.plays(1, "a b", runs{"a": 9, "b": 1})
+	})
+}
+
 func TestMemberThatMissesItsRoundsCostsOneReservation(t *testing.T) {
 	inRounds(t, func(b *testBundle) {
 		b.plays(1, "a", runs{"a": 5})
@@ -41,7 +53,7 @@ func TestSlowMemberKeepsTheRunsThatItHasReserved(t *testing.T) {
 		for _, ofA := range []int{5, 10, 10, 10} {
 			b.claimAndFinish("a", ofA)
 			rows := must(b.store.Claim(b.Context(), store.ClaimRequest{
-				Relay: "relay", Receivers: []string{"b"}, Limit: 1, Lease: time.Hour,
+				Relay: "relay", Receivers: []string{"b"}, Limit: 1, Lease: time.Hour, Once: true,
 			}))(b.T)
 			if len(rows) != 1 {
 				b.Fatal("b has claimed no row")
@@ -62,6 +74,7 @@ func TestLoweredRateShrinksTheReservationOfARound(t *testing.T) {
 func TestOneAbsenceDoesNotEnlargeAReservation(t *testing.T) {
 	ten := waybill.Limit{Rate: 10, Per: time.Minute, Burst: 10}
 	onEachStore(t, threeWith(waybill.Flow{Limit: ten}).registry(), func(b *testBundle) {
+		b.once = true
 		b.fireFor("a", "", 30)
 		b.fireFor("b", "", 30)
 		b.play(1, "a b")
@@ -76,6 +89,7 @@ func TestOneAbsenceDoesNotEnlargeAReservation(t *testing.T) {
 func TestReservationThatIsDueDuringARoundDoesNotEndEqualParts(t *testing.T) {
 	ten := waybill.Limit{Rate: 10, Per: time.Minute, Burst: 10}
 	onEachStore(t, threeWith(waybill.Flow{Limit: ten}).registry(), func(b *testBundle) {
+		b.once = true
 		b.fireFor("a", "", 40)
 		b.fireFor("b", "", 20)
 		b.play(1, "a b")
