@@ -35,7 +35,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/gate"
 	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/internal/feature"
@@ -264,25 +263,6 @@ func (r *Relay) Run(ctx context.Context) error {
 	return nil
 }
 
-// Once does one round of a relay's work and returns, which is useful in cron jobs and tests. It fires due schedules,
-// incoming rows and completion events, enqueues up to limit due deliveries (0 means all), and deletes old events. It
-// returns the number of deliveries that it enqueued. Don't call it while [Relay.Run] is running.
-func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
-	if queue := ability.Find[gate.Bypassable](r.config.Backend); queue != nil {
-		defer gate.UseBypass(queue)()
-	}
-	r.services = r.newServices()
-	r.services.CreateDue(ctx)
-	before := r.enqueued
-	finished, err := r.pollAll(ctx, limit)
-	r.logExpired(0)
-	r.events.running.Wait()
-	if finished {
-		r.cleanUp(ctx)
-	}
-	return r.enqueued - before, err
-}
-
 // pollAndWait is the loop of Run.
 func (r *Relay) pollAndWait(ctx context.Context) {
 	for pass := 1; ctx.Err() == nil; pass++ {
@@ -295,44 +275,6 @@ func (r *Relay) pollAndWait(ctx context.Context) {
 		}
 		r.wait(ctx, began, claimed, more, err)
 	}
-}
-
-// Members of a shared rate claim one at a time, and one that gave up would miss the whole round of Once. The retries are
-// limited because the other member's relay may be frozen.
-const (
-	busyRetries = 100
-	busyWait    = 20 * time.Millisecond
-)
-
-// pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed. Expired rows don't
-// count, because one claim can drop more of them than the whole limit.
-func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err error) {
-	r.lane = laneState{once: true}
-	retriesLeft := busyRetries
-	for total := 0; ctx.Err() == nil; {
-		batch := r.config.BatchSize
-		if limit > 0 {
-			batch = min(batch, limit-total)
-		}
-		expiredBefore := r.expiry.total
-		claimed, more, err := r.poll(ctx, batch)
-		if err != nil {
-			return false, err
-		}
-		total += claimed - (r.expiry.total - expiredBefore)
-		keysWait := claimed > 0 && !r.lane.again.at.IsZero() // they continue if their runs have ended
-		switch {
-		case limit > 0 && total >= limit:
-			return true, nil
-		case more || keysWait:
-		case retriesLeft > 0 && r.port.FoundSharedRateBusy(r.lane.receivers):
-			retriesLeft--
-			clock.Sleep(ctx, busyWait)
-		default:
-			return true, nil
-		}
-	}
-	return false, nil
 }
 
 // poll moves one batch from the database to the queue. more reports whether there may be

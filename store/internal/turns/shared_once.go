@@ -20,8 +20,8 @@ const (
 )
 
 // noteReturn measures how long a member was away, if it has come back for the reservation that it was waiting for.
-func (a *allowance) noteReturn(once bool) {
-	if !once { // a relay that keeps running can be late too, but the others must not wait behind it for that
+func (a *allowance) noteReturn(inRounds bool) {
+	if !inRounds { // a relay that keeps running can be late too, but the others must not wait behind it for that
 		a.Away, a.ReserveFor = 0, 0
 		return
 	}

@@ -53,7 +53,7 @@ func TestSlowMemberKeepsTheRunsThatItHasReserved(t *testing.T) {
 		for _, ofA := range []int{5, 10, 10, 10} {
 			b.claimAndFinish("a", ofA)
 			rows := must(b.store.Claim(b.Context(), store.ClaimRequest{
-				Relay: "relay", Receivers: []string{"b"}, Limit: 1, Lease: time.Hour, Once: true,
+				Relay: "relay", Receivers: []string{"b"}, Limit: 1, Lease: time.Hour, InRounds: true,
 			}))(b.T)
 			if len(rows) != 1 {
 				b.Fatal("b has claimed no row")

@@ -68,7 +68,7 @@ func claimRound(ctx context.Context, st store.Store, receiver string, once bool)
 		var rows []store.Claimed
 		more = false
 		rows, err = st.Claim(ctx, store.ClaimRequest{
-			Relay: "relay", Receivers: []string{receiver}, Limit: 500, Lease: 1000 * time.Hour, Once: once,
+			Relay: "relay", Receivers: []string{receiver}, Limit: 500, Lease: 1000 * time.Hour, InRounds: once,
 			Again: func(after time.Duration) { more = more || after == 0 },
 		})
 		for _, row := range rows {

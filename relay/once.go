@@ -1,0 +1,88 @@
+package relay
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/gate"
+	"github.com/waybill-go/waybill/internal/engine/ability"
+	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Once does one round of a relay's work and returns, which is useful in cron jobs and tests. It fires due schedules,
+// incoming rows and completion events, enqueues up to limit due deliveries (0 means all), and deletes old events. It
+// returns the number of deliveries that it enqueued. Don't call it while [Relay.Run] is running.
+func (r *Relay) Once(ctx context.Context, limit int) (int, error) {
+	if queue := ability.Find[gate.Bypassable](r.config.Backend); queue != nil {
+		defer gate.UseBypass(queue)()
+	}
+	r.services = r.newServices()
+	r.services.CreateDue(ctx)
+	before := r.enqueued
+	finished, err := r.pollAll(ctx, limit)
+	r.logExpired(0)
+	r.events.running.Wait()
+	if finished {
+		r.cleanUp(ctx)
+	}
+	return r.enqueued - before, err
+}
+
+// Members of a shared rate claim one at a time, and one that gave up would miss the whole round of Once. The retries are
+// limited because the other member's relay may be frozen.
+const (
+	busyRetries = 100
+	busyWait    = 20 * time.Millisecond
+)
+
+// pollAll is the loop of Once. It has finished when no row is due or limit rows are claimed. Expired rows don't
+// count, because one claim can drop more of them than the whole limit.
+func (r *Relay) pollAll(ctx context.Context, limit int) (finished bool, err error) {
+	r.lane = laneState{inRounds: r.sharesRateInRounds(ctx)}
+	retriesLeft := busyRetries
+	for total := 0; ctx.Err() == nil; {
+		batch := r.config.BatchSize
+		if limit > 0 {
+			batch = min(batch, limit-total)
+		}
+		expiredBefore := r.expiry.total
+		claimed, more, err := r.poll(ctx, batch)
+		if err != nil {
+			return false, err
+		}
+		total += claimed - (r.expiry.total - expiredBefore)
+		keysWait := claimed > 0 && !r.lane.again.at.IsZero() // they continue if their runs have ended
+		switch {
+		case limit > 0 && total >= limit:
+			return true, nil
+		case more || keysWait:
+		case retriesLeft > 0 && r.port.FoundSharedRateBusy(r.lane.receivers):
+			retriesLeft--
+			clock.Sleep(ctx, busyWait)
+		default:
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// sharesRateInRounds reports whether the lane has a member of a shared rate, and no relay of the store keeps running. Only
+// then may the member reserve its part of the next round, because the jobs of a running relay would have to wait behind
+// that reservation, and could expire.
+func (r *Relay) sharesRateInRounds(ctx context.Context) bool {
+	isMember := func(receiver *waybill.Receiver) bool { return receiver.Flow != nil && receiver.Flow.SharedRate != "" }
+	if !slices.ContainsFunc(r.store.Info().Registry.Receivers(r.config.Lane), isMember) {
+		return false
+	}
+	now, err := r.store.Now(ctx)
+	if err != nil { // the poll reports a database that fails
+		return false
+	}
+	processes, err := r.store.Processes(ctx)
+	isRunningRelay := func(p store.Process) bool { return p.Kind == "relay" && now.Sub(p.SeenAt) <= heartbeat.Alive }
+	return err == nil && !slices.ContainsFunc(processes, isRunningRelay)
+}
