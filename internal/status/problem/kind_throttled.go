@@ -51,7 +51,7 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 		advice := "Nothing is lost. To try again without waiting:"
 		if stored.AsynqQueue(r.Key) != "" {
 			advice = "A task that returns Defer pauses its Key, or its whole type if it has none. Run `" +
-				command.List("retrying", r.Key) + "` to see those tasks. If they all belong to one customer, " +
+				command.List("retrying", r.Key) + " --show-payload` to see those tasks. If they all belong to one customer, " +
 				"set a Key or return Snooze, so that the others keep running. To try again without waiting:"
 		}
 		since, deliveries, wait := waitSinceDue(s, r)
