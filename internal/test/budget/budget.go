@@ -3,6 +3,7 @@
 // Each feature adds a little to the cost of a task, and a benchmark is too noisy to notice a single one. These counts come
 // from simulated time, so they are the same on every machine. They still vary slightly with Waybill's jitter and the order
 // of goroutines, so a budget leaves room for that, but not for another statement in each claim, take or ack.
+// They don't cover the commands of the queue, or the server's work inside a statement. `make bench` measures those.
 //
 // If your change exceeds a budget, first try to spare the tasks that don't use your feature. If it lowers a count, lower
 // the budget too. Run the tests with -v to see the counts. The budgets for allocations are about 5 % above the counts in
