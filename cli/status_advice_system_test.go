@@ -29,7 +29,7 @@ func TestAdvisedCommandsWork(t *testing.T) {
 				t.Parallel()
 				begin := func() *shell { return &shell{T: t, incident: each, shop: each.Begin(t, setup)} }
 				var reading []incidents.Advice // these share one shop
-				for _, advice := range each.Advice {
+				for _, advice := range each.AdviceFor(setup) {
 					if advice.Shows != "" {
 						reading = append(reading, advice)
 						continue

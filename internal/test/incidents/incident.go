@@ -39,6 +39,8 @@ type Advice struct {
 	Command string // the beginning of the line, after "bridge "
 	// Edit is what the text asks the reader to replace in the command, and by what.
 	Edit [2]string
+	// ForTasks means that it is only printed for the queue of an Asynq Outbox.
+	ForTasks bool
 
 	// Shows is a part of the output of a command that changes nothing. NAME stands for the receiver or the queue.
 	// Other commands must end the problem.
@@ -78,6 +80,11 @@ func (i Incident) Setups() []Setup {
 		return slices.Concat(ordinary, outboxes)
 	}
 	return i.setups
+}
+
+// AdviceFor returns the commands that are printed in a shop with that setup.
+func (i Incident) AdviceFor(setup Setup) []Advice {
+	return slices.DeleteFunc(slices.Clone(i.Advice), func(a Advice) bool { return a.ForTasks && !setup.outbox })
 }
 
 // Title is the name of a subtest.

@@ -116,7 +116,7 @@ var _ = register([]Incident{{
 		s.run(deferred)
 		s.pause(s.Receiver, store.Throttled, time.Hour)
 	}),
-	Advice: []Advice{{Command: "resume", Delivers: 2}},
+	Advice: []Advice{{Command: "resume", Delivers: 2}, listDeferred},
 }, {
 	Kind: problem.Throttled, Cause: "without a pause",
 	begin: func(s *Shop) {
@@ -124,7 +124,7 @@ var _ = register([]Incident{{
 		s.fire(1)
 		s.run(deferred)
 	},
-	Advice: []Advice{{Command: "retry --now", Delivers: 1}, {From: showFirst, Command: "retry --wait", Delivers: 1}},
+	Advice: []Advice{{Command: "retry --now", Delivers: 1}, {From: showFirst, Command: "retry --wait", Delivers: 1}, listDeferred},
 }, {
 	Kind: problem.Throttled, Cause: "one key", flow: &waybill.Flow{PerKey: waybill.Limit{Concurrency: 1}},
 	begin: fireAgo(6*time.Minute, func(s *Shop) {
@@ -133,7 +133,7 @@ var _ = register([]Incident{{
 		s.run(postponed)
 		s.claim(1)
 	}),
-	Advice: []Advice{{Command: "retry --now", Delivers: 2}, {From: showSecond, Command: "retry --now", Delivers: 2}},
+	Advice: []Advice{{Command: "retry --now", Delivers: 2}, {From: showSecond, Command: "retry --now", Delivers: 2}, listDeferred},
 }, {
 	Cause: "a cancelled delivery",
 	begin: func(s *Shop) {
@@ -283,3 +283,5 @@ var _ = register([]Incident{{
 	}),
 	Advice: []Advice{{From: showFirst, Command: "running", Shows: "slots"}},
 }})
+
+var listDeferred = Advice{Command: "list --status retrying", Shows: "deferred", ForTasks: true}
