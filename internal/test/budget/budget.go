@@ -90,7 +90,7 @@ func (m *Meter) Check(budget Cost, add func(pgx.Tx) error, finished func() int) 
 	if got.RoundTrips > budget.RoundTrips {
 		m.t.Errorf("the budget is %v round trips", budget.RoundTrips)
 	}
-	if got.Allocations > budget.Allocations && allocationsRepeat {
+	if got.Allocations > budget.Allocations && allocationsRepeat() {
 		m.t.Errorf("the budget is %v allocations", budget.Allocations)
 	}
 }

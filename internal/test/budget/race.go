@@ -1,6 +1,12 @@
-//go:build race
-
 package budget
 
-// The race detector makes sync.Pool drop its objects at random.
-const allocationsRepeat = false
+import (
+	"runtime/debug"
+	"slices"
+)
+
+// allocationsRepeat is false under the race detector, which makes sync.Pool drop its objects at random.
+func allocationsRepeat() bool {
+	build, found := debug.ReadBuildInfo()
+	return !found || !slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
