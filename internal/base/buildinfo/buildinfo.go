@@ -15,13 +15,13 @@ const module = "github.com/waybill-go/waybill"
 
 // Release is the number of the newest release in CHANGELOG.md. It is a constant, because Go derives
 // versions only from tags, and most commits have none. cmd/dist.sh reads this line.
-const Release = "0.13.0"
+const Release = "0.14.0"
 
 // Info describes a program. Commit and Date are empty if Go did not record them, for example
 // after `go run`, or after `go install` of a tag.
 type Info struct {
 	// Version is the version of the program, so an application that calls cli.Main has its own.
-	// Waybill's commands have their tag, or else Release and the commit: v0.13.0+bd67d2dce6d2.
+	// Waybill's commands have their tag, or else Release and the commit: v0.14.0+bd67d2dce6d2.
 	Version  string `json:"version"`
 	Release  string `json:"release"`           // of Waybill, in every program
 	Waybill  string `json:"waybill,omitempty"` // the version that go.mod requires, in programs of other modules
