@@ -65,6 +65,19 @@ func TestAFailedNestedInTxOnlyUndoesItsOwnWrites(t *testing.T) {
 	})
 }
 
+// A closure can easily capture the outer context instead of the one that the nested InTx passes.
+func TestANestedInTxCanContainOneWithTheOuterContext(t *testing.T) {
+	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
+		b := newTenant()
+		noError(t, b.inTx(t.Context(), func(outer context.Context) error {
+			withOuter := func(context.Context) error { return b.inTx(outer, b.book) }
+			expectRefused(t, b.inTx(outer, thenFail(b.book, withOuter)))
+			return b.inTx(outer, withOuter)
+		}))
+		b.expectBookings(1)
+	})
+}
+
 // ROLLBACK has the effect of a deadlock in MySQL, or of an interrupted write in SQLite.
 func TestNothingCommitsAfterANestedInTxHasLostTheTransaction(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -27,7 +28,9 @@ type Outer struct {
 // Nest is InTx inside another transaction. Without the savepoint, a caller that handles the error of run would commit
 // half of its writes.
 func (f *Finder) Nest(ctx context.Context, outer Outer, run func(context.Context) error) (err error) {
-	savepoint := fmt.Sprint("SAVEPOINT waybill_nested_", depth(ctx)) // MySQL would replace an outer one of the same name
+	number := reserveNumber()
+	defer numbersInUse.Delete(number)
+	savepoint := fmt.Sprint("SAVEPOINT waybill_nested_", number)
 	if err := outer.Exec(ctx, savepoint); err != nil {
 		return fmt.Errorf("begin a nested transaction: %w", err)
 	}
@@ -58,9 +61,14 @@ func (f *Finder) Nest(ctx context.Context, outer Outer, run func(context.Context
 	return nil
 }
 
-func depth(ctx context.Context) (links int) {
-	for link := txchain.Innermost(ctx); link != nil; link = link.Outer() {
-		links++
+// numbersInUse has the numbers of this process's open savepoints. They have to differ, because MySQL replaces an outer
+// savepoint of the same name. They are reused, because each new name is a new entry in the database's query statistics.
+var numbersInUse sync.Map
+
+func reserveNumber() int {
+	for number := 1; ; number++ {
+		if _, isInUse := numbersInUse.LoadOrStore(number, true); !isInUse {
+			return number
+		}
 	}
-	return links
 }
