@@ -54,11 +54,12 @@ func TestCompletedTasksOutliveTheirRows(t *testing.T) {
 				b.Errorf("the task is %+v", task)
 			}
 		}
-		if err := b.inspector.ArchiveTask(b.queue, "a"); err == nil || !strings.Contains(err.Error(), "pruned") {
+		if err := b.inspector.ArchiveTask(b.queue, "a"); err == nil || !strings.Contains(err.Error(), "delete it and enqueue it") {
 			b.Errorf("archiving a task without a row: %v", err)
 		}
 		b.ok(b.inspector.DeleteTask(b.queue, "a"))
 		b.wantState("a", "none")
+		b.enqueue(hibiken.NewTask("ok", nil), hibiken.TaskID("a")) // until then, the copy held this id
 		if n, err := b.inspector.DeleteAllCompletedTasks(b.queue); n != 2 || err != nil {
 			b.Errorf("deleted %d tasks, want 2: %v", n, err)
 		}
