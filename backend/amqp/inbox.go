@@ -60,7 +60,8 @@ type InboxOptions struct {
 }
 
 // NewInbox returns an Inbox for a queue of the RabbitMQ server at url, which you write as for [Open]. It doesn't connect
-// yet, and it never declares anything in RabbitMQ.
+// yet, and it never declares anything in RabbitMQ. Use a classic or quorum queue. On a stream, the Inbox skips the
+// messages that arrive while it isn't connected.
 //
 // The function event turns a message into anything that you could pass to Fire. It can be called more than once for a
 // message, and from several goroutines, so it shouldn't have side effects. It must be quick, because later messages

@@ -66,6 +66,12 @@ func (m *inboxMessage) isNearLimit() bool {
 	return m.Redelivered && count >= inboxDeliveries
 }
 
+// isFromStream reports whether m has the header that RabbitMQ adds to the messages of a stream.
+func (m *inboxMessage) isFromStream() bool {
+	_, hasOffset := m.Headers["x-stream-offset"]
+	return hasOffset
+}
+
 // correlationID returns the MessageId, unless it isn't valid as a correlation id.
 func (m *inboxMessage) correlationID() string {
 	if !isText(m.MessageId) || strings.TrimSpace(m.MessageId) != m.MessageId {

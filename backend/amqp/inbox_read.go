@@ -92,6 +92,9 @@ func (r *inboxReader) handle(ctx context.Context, group []amqp.Delivery) error {
 	var messages, nearLimit []*inboxMessage
 	for _, delivery := range group {
 		m := r.newMessage(delivery)
+		if m.isFromStream() { // only a warning, because a publisher can have copied that header into another queue
+			r.quiet.WarnContext(ctx, "if this queue is a stream, the inbox skips the messages that arrive while it isn't connected")
+		}
 		if m.isNearLimit() {
 			r.setAside(m, errNearLimit)
 			nearLimit = append(nearLimit, m)

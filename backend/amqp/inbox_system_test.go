@@ -102,6 +102,25 @@ func TestInboxLogsACopyThatWasPublishedAgain(t *testing.T) {
 	b.log.Want(t, 2, "skipped a message as a copy", "message.id=lamp")
 }
 
+func TestInboxWarnsAboutAStream(t *testing.T) {
+	b := postgresBilling(t)
+	b.declare("stream", amqp091.Table{"x-queue-type": "stream"})
+	st := b.open()
+	b.publish("orders", orderMessage("a", 1))
+	b.start(b.inbox(st, "orders", toOrder).Run)
+	b.wantOrders(1)
+	b.log.Want(t, 0, "is a stream")
+
+	b.start(b.inbox(st, "stream", toOrder).Run)
+	poll.Until(t, "a message from the stream", func() bool {
+		b.publish("stream", orderMessage("b", 2)) // those from before the subscription are skipped
+		return b.db.Count("event") == 2
+	})
+	if len(b.log.Lines("is a stream", "queue=stream")) == 0 {
+		t.Error("the inbox hasn't warned that it can skip messages")
+	}
+}
+
 func TestMessageIDIsTheCorrelationID(t *testing.T) {
 	b := postgresBilling(t)
 	b.publish("orders", amqp091.Publishing{MessageId: "junk"}, orderMessage("plain", 1), orderMessage("envelope", 2),
