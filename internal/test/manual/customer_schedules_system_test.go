@@ -47,7 +47,7 @@ func saveSettings(ctx context.Context, st *postgres.Store, tx pgx.Tx, customer, 
 	if cron == "" {
 		return schedule.Delete(ctx, st, tx, "report", customer)
 	}
-	if !strings.HasPrefix(cron, "@every") || strings.Contains(cron, " from ") { // only an interval with a start has a zone
+	if !strings.HasPrefix(cron, "@every") || strings.Contains(cron, "from") { // only an interval with a start has a zone
 		cron = "CRON_TZ=" + zone + " " + cron
 	}
 	return schedule.Set(ctx, st, tx, "report", customer, cron)
@@ -166,6 +166,7 @@ func TestExampleOfARepeatForm(t *testing.T) {
 			for _, repeat := range []string{"daily", "weekly", "every second week", "last day of the month"} {
 				cron, err := repeatCron(repeat, first)
 				noError(t, err)
+				cron = strings.Replace(cron, "7d from ", "7d from", 1) // a typo that Waybill accepts must keep its zone
 				noError(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return saveSettings(ctx, st, tx, repeat, cron, "Europe/Berlin") }))
 			}
 			waybilltest.Advance(t, st, 12*time.Hour)
