@@ -15,7 +15,7 @@ import (
 // describes the task from that copy.
 
 // errPruned is the answer to a change that needs the row of such a task.
-var errPruned = fmt.Errorf("%w in the store: it has completed and was pruned: to repeat it, delete it and enqueue it again",
+var errPruned = fmt.Errorf("%w in the store: it has completed and was pruned; to repeat it, delete it and enqueue it again",
 	asynq.ErrTaskNotFound)
 
 // prunedAmong returns the deliveries of those entries that are completed copies without a row.
