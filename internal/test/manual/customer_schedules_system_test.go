@@ -47,7 +47,7 @@ func saveSettings(ctx context.Context, st *postgres.Store, tx pgx.Tx, customer, 
 	if cron == "" {
 		return schedule.Delete(ctx, st, tx, "report", customer)
 	}
-	if !strings.HasPrefix(cron, "@every") || strings.Contains(cron, "from") { // only an interval with a start has a zone
+	if !strings.Contains(cron, "@every") || strings.Contains(cron, "from") { // only an interval with a start has a zone
 		cron = "CRON_TZ=" + zone + " " + cron
 	}
 	return schedule.Set(ctx, st, tx, "report", customer, cron)
@@ -124,7 +124,7 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 	must(err)
 	waybilltest.Use(t, st)
 	_, err = pool.Exec(ctx, `CREATE TABLE settings (customer, cron, zone) AS VALUES ('acme', '0 6 * * *', 'Asia/Tokyo'),
-		('gone', '@every 24h', 'UTC'), ('off', '', 'UTC'), ('typo', '0 6 * * *', 'Asia/Tokio')`)
+		('gone', ' @every 24h', 'UTC'), ('off', '', 'UTC'), ('typo', '0 6 * * *', 'Asia/Tokio')`)
 	must(err)
 	for range 2 {
 		err := moveSchedules(ctx, st, pool, []string{"typo", "acme", "gone", "off"})
