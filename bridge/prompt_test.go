@@ -172,7 +172,8 @@ func TestAJobStartsWhenAnyWorkerHasRoom(t *testing.T) {
 		queue := []string{"favouring", "in turn", "local"}[seed%3]
 		t.Run(fmt.Sprint(seed, " ", queue), func(t *testing.T) {
 			t.Parallel()
-			stores.Each(t, func(t *testing.T, db *stores.Database) { playPrompt(t, db, seed, queue) }, stores.Options{Shared: true})
+			options := stores.Options{Shared: true, RealPolling: true}
+			stores.Each(t, func(t *testing.T, db *stores.Database) { playPrompt(t, db, seed, queue) }, options)
 		})
 	}
 }

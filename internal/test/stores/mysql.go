@@ -44,7 +44,7 @@ func (d *mysqlDriver) open(reg *waybill.Registry) Store {
 	options := mysql.Options{
 		Namespace: db.Namespace, Timeout: db.Timeout, Logger: db.Logger, Configure: services.MySQLDialer(db.t),
 	}
-	if bubble.Inside(db.t) { // by default, each simulated hour would cost 72,000 statements
+	if bubble.Inside(db.t) && !db.RealPolling { // by default, each simulated hour would cost 72,000 statements
 		options.NotifyInterval = time.Second
 	}
 	st, err := mysql.Open(db.t.Context(), d.address, reg, options)

@@ -75,6 +75,9 @@ type Options struct {
 	Timeout time.Duration
 	Logger  *slog.Logger // defaults to no output
 
+	// RealPolling is for tests of latency. Without it, MySQL only polls once a second in simulated time.
+	RealPolling bool
+
 	StandardTimes bool // of SQLite
 }
 
