@@ -27,6 +27,7 @@ var seeds = flag.String("seeds", soak.Size("4,10,12,13,16,18,23,31", "0-39,42,10
 
 // wasteful has the seeds that are known to get too many workers, with the reason. They still have to meet their goal.
 var wasteful = map[int]string{
+	11: "11 workers miss the goal so narrowly that they sometimes meet it, and the planner advises 14 or 15",
 	32: "the planner lets each burst grow with the traffic, but this scenario's additional jobs arrive independently",
 }
 
