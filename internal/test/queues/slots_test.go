@@ -171,13 +171,15 @@ func TestIdleReceiverCostsASmallWorkerNothing(t *testing.T) {
 	})
 }
 
+// The runs of the two lanes never end at the same instant. If they do, the order of goroutines sometimes gives one lane
+// another's slot for one run.
 func TestBusyLanesShareAllSlotsEqually(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		l := startLoad(t, local.New(), 10, "export.a", "mail.a")
 		l.fire("export.a", 100, 3*time.Second)
 		time.Sleep(time.Second)
-		l.fire("mail.a", 200, 500*time.Millisecond)
+		l.fire("mail.a", 200, 470*time.Millisecond)
 		time.Sleep(3250 * time.Millisecond)
 		for range 10 {
 			export, _ := l.counts("export.a")
