@@ -14,9 +14,9 @@ import (
 
 // TestSuites runs the tests of the adapters, with storetest and backendtest, on each version.
 func TestSuites(t *testing.T) {
-	// conda-forge has no PgBouncer, so only `make test-system` runs its tests. The subtests for MySQL, on the second
-	// or third level, have their own suites.
-	const skipped = "-skip=Pooler|PgBouncer|/^mysql$|//^mysql$"
+	// conda-forge has no PgBouncer, so only `make test-system` runs its tests. The tests for MySQL, and its
+	// subtests on the second or third level, have their own suites.
+	const skipped = "-skip=Pooler|PgBouncer|MySQL|/^mysql$|//^mysql$"
 	onPostgres := []string{"./store/postgres", "./store/internal/turns", "./backend/river"}
 	onRedis := []string{"./backend/asynq", "./internal/connect/redisconn"}
 	for _, suite := range []struct {
