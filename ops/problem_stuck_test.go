@@ -70,7 +70,7 @@ func TestStatusUnderRandomFaults(t *testing.T) {
 					s.takeAndVanish()
 				}
 				defer s.start()()
-				traffic := s.random.IntN(3) > 0
+				traffic, hasNamedCause := s.random.IntN(3) > 0, false
 				for began := time.Now(); time.Since(began) < 13*time.Minute; s.sleep(40 * time.Second) {
 					if traffic {
 						s.fire(1)
@@ -81,21 +81,26 @@ func TestStatusUnderRandomFaults(t *testing.T) {
 					report := s.status()
 					switch {
 					case !report.OK && regexp.MustCompile(cause).MatchString(fmt.Sprint(report.Problems)):
-					case s.isKnownFailure(report):
+						hasNamedCause = true
+					case !report.OK && s.isKnownFailure(report):
 						t.Logf("known failure: want %q, got %+v", cause, report.Problems)
 					default:
 						row, _ := s.store.Deliveries(t.Context(), store.Filter{IDs: []int64{1}})
 						t.Fatalf("want %q, got %+v\n%+v", cause, report.Problems, row)
 					}
 				}
+				if !hasNamedCause {
+					t.Errorf("the status has never said %q", cause)
+				}
 			})
 		})
 	}
 }
 
-// isKnownFailure is for a database that refuses the outcomes of all deliveries. While the oldest ones are between two
-// runs, the status only reports that they are isolated, and may also blame the slots or the queue. Judging queued rows
-// by their lost runs is no remedy, because a slow receiver whose worker was killed twice would then count as stuck.
+// isKnownFailure reports whether the status shows a known failure, which occurs when the database refuses to record any
+// outcome. While the oldest deliveries are between two runs, the status reports them as isolated instead of stuck, and
+// may also blame the slots or the queue. It can't call each queued delivery with lost runs stuck, because that would
+// also apply to a slow receiver whose worker was killed twice.
 func (s *site) isKnownFailure(report *ops.Report) bool {
 	refusesOutcomes := func(trigger string) bool { return strings.Contains(trigger, "BEFORE DELETE") }
 	isIsolated := func(p ops.Problem) bool { return p.Kind == "isolated" }

@@ -171,8 +171,8 @@ func TestIdleReceiverCostsASmallWorkerNothing(t *testing.T) {
 	})
 }
 
-// The runs of the two lanes never end at the same instant. If they do, the order of goroutines sometimes gives one lane
-// another's slot for one run.
+// The lengths are chosen so that the two lanes' runs never end at the same instant. If they did, the order of goroutines
+// could give one lane the other's slot for one run.
 func TestBusyLanesShareAllSlotsEqually(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -69,8 +69,8 @@ func TestStatusNamesTheConnectionLimitOfAUserInMySQL(t *testing.T) {
 		limit := func(n int) {
 			services.MySQLExec(t, s.db.URL(), fmt.Sprintf(`ALTER USER %s WITH MAX_USER_CONNECTIONS %d`, user, n))
 		}
-		// Known failure: without this optional grant on MySQL, the store closes the connection whose query was denied. At the
-		// limit, it can't open another, and the status can then only say that the worker has lost its database.
+		// The optional grant below works around a known fault on MySQL. The store closes a connection whose query was denied,
+		// and can't open another at the limit. The status can then only say that the worker has lost its database.
 		services.MySQLExec(t, s.db.URL(), fmt.Sprintf(`/*!80000 GRANT SELECT ON performance_schema.data_lock_waits TO %s */`, user))
 		limit(100) // the server counts only the connections that begin with a limit
 		reg := waybill.NewRegistry()
