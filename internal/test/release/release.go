@@ -11,6 +11,9 @@ import (
 	"testing"
 )
 
+// Last is the commit of the last release, 0.14.0. Tests compare the checkout with it, and run the two side by side.
+const Last = "3b247849"
+
 // Checkout takes the place of a commit, and means the working tree with its uncommitted changes.
 const Checkout = "checkout"
 
