@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -57,15 +58,14 @@ func FromFile(path string) (func(*http.Request) (User, bool), error) {
 		return nil, err
 	}
 	l := &login{accounts: map[string]account{}, lock: make(chan struct{}, 1)}
-	n := 0
-	for line := range strings.Lines(string(text)) {
-		n++
-		line = parse.Trim(line)
-		if line != "" && line[0] != '#' {
-			if err := l.add(line); err != nil {
-				return nil, fmt.Errorf("%s, line %d: %w", path, n, err)
-			}
+	err = textfile.RawLines(bytes.NewReader(text), path, maxUsersFile, func(_ int, raw []byte) error {
+		if line := parse.Trim(string(raw)); line != "" && line[0] != '#' {
+			return l.add(line)
 		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	if len(l.accounts) == 0 {
 		return nil, fmt.Errorf("%s has no users: add a line such as ann:operate:$2y$10$…", path)
