@@ -62,7 +62,7 @@ func (d *destination) waitFor(t *testing.T, n int) {
 func (b *testBundle) owed() (owed int64) {
 	b.t.Helper()
 	for _, receiver := range b.status().Receivers {
-		owed += receiver.Owed()
+		owed += receiver.Owed
 	}
 	return owed
 }

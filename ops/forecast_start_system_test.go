@@ -74,7 +74,7 @@ func TestForecastAfterAStartInAnySecond(t *testing.T) {
 					}
 					r, live := report.Receivers[0], sizing.Observe(lane.Running)
 					for what, pair := range map[string][2]float64{
-						"done in":                  {r.DoneIn, float64(r.Owed()) / perSecond},
+						"done in":                  {r.DoneIn, float64(r.Owed) / perSecond},
 						"done per minute":          {r.DonePerMinute, 60 * perSecond},
 						"the drain of size --live": {live.Load.Drain, perSecond},
 					} {

@@ -112,7 +112,7 @@ func (r *Report) namesInFigures(receiver string) (names []string, owed int64) {
 	}
 	for _, one := range r.Receivers {
 		if slices.Contains(names, one.Key) {
-			owed += one.Owed()
+			owed += one.Owed
 		}
 	}
 	return names, owed
@@ -163,7 +163,7 @@ func (r *Report) LastHour(receiver *Receiver) []Minute {
 		hour[i] = Minute{At: begin.Add(time.Duration(i) * time.Minute), Unknown: true}
 	}
 	minutes := figures.SumMinutes(slices.Concat(r.state.Samples, receiver.state.Tallies), begin, current.Add(time.Minute))
-	arrived, _ := show.Arrivals(minutes, current, receiver.Owed()-receiver.Unplanned)
+	arrived, _ := show.Arrivals(minutes, current, receiver.Owed-receiver.Unplanned)
 	var owed int64 // at the last sample
 	for i, minute := range minutes {
 		in := minute.Finished() // the best estimate without a sample

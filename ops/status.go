@@ -127,7 +127,7 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	for _, one := range state.Receivers {
 		receiver := receiverOf(state, one, verdict.Outlook(state, one))
 		r.Receivers = append(r.Receivers, receiver)
-		r.Owed += receiver.Owed()
+		r.Owed += receiver.Owed
 		r.Failed += receiver.Failed
 		if !receiver.Oldest.IsZero() {
 			r.OldestOwed = max(r.OldestOwed, state.Age(receiver.Oldest).Seconds())

@@ -25,6 +25,7 @@ type Receiver struct {
 	// Deliveries of other receivers stay pending.
 	Declared   bool  `json:"declared"`
 	Subscribed bool  `json:"subscribed,omitempty"` // it also gets the events of programs that do not declare it
+	Owed       int64 `json:"owed"`                 // unfinished: waiting, scheduled, running or retrying
 	Waiting    int64 `json:"waiting"`              // for their first run, with those in the queue
 	Unplanned  int64 `json:"unplanned,omitempty"`  // of those that wait: events that the subscriber's relay has not planned
 	Scheduled  int64 `json:"scheduled"`            // for a later time, without a failed attempt
@@ -51,9 +52,6 @@ type Receiver struct {
 
 	state read.Receiver // for the methods of Report
 }
-
-// Owed returns the number of deliveries that are not settled.
-func (r *Receiver) Owed() int64 { return r.Waiting + r.Scheduled + r.Running + r.Retrying }
 
 // Forecast says how fast a receiver works, and when it will be done.
 type Forecast struct {
@@ -93,7 +91,7 @@ func receiverOf(state *read.State, r *read.Receiver, outlook problem.Outlook) *R
 	shown := &Receiver{
 		Key: r.Key, Lane: r.Lane, Name: r.Name, AsynqQueue: stored.AsynqQueue(r.Key), RenamedTo: state.Renames[r.Key],
 		Declared: r.Declared, Subscribed: r.Subscribed, Estimated: r.Estimated,
-		Waiting: r.Waiting, Unplanned: r.Unplanned, Scheduled: r.Scheduled, Running: r.Running,
+		Owed: r.Owed(), Waiting: r.Waiting, Unplanned: r.Unplanned, Scheduled: r.Scheduled, Running: r.Running,
 		LostRuns: int64(len(r.LostRuns)), Hanging: int64(state.Hanging(r.Key)), Retrying: r.Retrying, Failed: r.Failed,
 		Oldest: clock.EarliestSet(r.Oldest, r.UnplannedSince), LastError: cmp.Or(r.LastError, r.PlanError), Pause: r.Pause,
 		Forecast: Forecast{

@@ -204,7 +204,7 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 	d.rememberNouns(report)
 	o := &Overview{Report: new(*report), Slots: slots, Hours: map[string][]ops.Minute{}, whole: report}
 	if all := slices.Clone(report.Receivers); len(all) > shownReceivers {
-		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed()+b.Failed, a.Owed()+a.Failed) })
+		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed+b.Failed, a.Owed+a.Failed) })
 		o.More = len(all) - shownReceivers
 		o.Receivers = all[:shownReceivers]
 	}

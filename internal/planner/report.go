@@ -34,6 +34,9 @@ type Question struct {
 // relays without a window.
 type Report struct {
 	sizing.Answer
+	// Basis is the Answer's Load for scripts. It is missing for a file, which has no averages.
+	Basis *Basis `json:"load,omitempty"`
+
 	Verdict  Verdict `json:"verdict,omitempty"` // of the given lease: as a measured lane runs, or else without a window
 	Within   float64 `json:"within_seconds,omitempty"`
 	WaitGoal float64 `json:"wait_goal_seconds,omitempty"`
@@ -59,6 +62,18 @@ type Report struct {
 	partial    bool    // deliveries wait for something that the model lacks, such as the limit of a key
 	onlyReplay bool    // there are no averages, as for a file
 	measured   bool    // Wait is a measured one, because that is longer than the calculated one
+}
+
+// Basis is the load that the advice is based on, whether its values were given, measured or calculated from the others.
+type Basis struct {
+	Backlog    int     `json:"backlog"`
+	Arrivals   float64 `json:"arrivals_per_second"`
+	Drain      float64 `json:"drain_per_second"`
+	Samples    int     `json:"samples"`               // the runs that Drain was measured from, or 0
+	Slots      int     `json:"slots,omitempty"`       // missing if only the rate is known
+	Run        float64 `json:"run_seconds,omitempty"` // the average; missing if only the rate is known
+	CV         float64 `json:"cv"`
+	Confidence float64 `json:"confidence"`
 }
 
 // Spread is the margin for many runs between the two percentiles.
@@ -120,6 +135,7 @@ func fromAverages(q Question) (*Report, error) {
 // size calculates the Answer. If the load is endless, the rest of the advice is still useful.
 func (r *Report) size(load sizing.Load) (err error) {
 	q, known := r.question, r.Live == nil || !r.Live.LowerBound // or else workers may be much faster
+	arrivals := load.Arrivals
 	if r.Answer, err = sizing.Size(load); errors.Is(err, sizing.ErrArrivals) || errors.Is(err, sizing.ErrTooLong) {
 		r.endless, load.Arrivals = known, 0
 		r.Answer, err = sizing.Size(load)
@@ -140,6 +156,10 @@ func (r *Report) size(load sizing.Load) (err error) {
 	}
 	r.WorkersNeeded = q.slotsFor(r.WorkersNeeded)
 	r.FreeSlots = cmp.Or(q.Load.Workers, q.slotsFor(r.Load.Workers)) - r.Load.Workers
+	r.Basis = &Basis{
+		Backlog: r.Load.Backlog, Arrivals: arrivals, Drain: r.Load.Drain, Samples: r.Load.Samples,
+		Slots: r.AllSlots(), Run: r.Load.Run.Seconds(), CV: r.Load.CV, Confidence: r.Load.Confidence,
+	}
 	return nil
 }
 
