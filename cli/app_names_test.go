@@ -140,6 +140,15 @@ func TestNamesMeanTheSameInEveryCommand(t *testing.T) {
 	})
 }
 
+func TestANumberIsAlwaysADelivery(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupTasks(t, "bulk", "1")
+		b.prints("queue bulk (mail)", "show", "1")
+		b.prints("queue bulk (resize)", "show", "task", "1")
+	})
+}
+
 func TestTablesKeepTheirFieldsForAQueue(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
-// This file warns of settings without an effect. A refusal would break scripts that have them.
+// This file warns of settings without an effect.
 
 // noEffect logs each warning once.
 func (a *app) noEffect(setting, reason string) {

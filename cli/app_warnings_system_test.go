@@ -23,13 +23,16 @@ func TestLineBreakAfterURL(t *testing.T) {
 	t.Setenv("WAYBILL_STORE", file+"\n")
 	b.succeeds("fire", "x", "--payload", "1")
 
-	// An earlier release has created its file with the line break.
+	// An empty file under the clean name would hide the deliveries of this one.
 	path := strings.TrimPrefix(file, "sqlite:")
 	if err := os.Rename(path, path+"\n"); err != nil {
 		t.Fatal(err)
 	}
-	if got := b.succeeds("relay", "--once"); got.out != "enqueued: 1\n" || !strings.Contains(got.err, "line break") {
-		t.Errorf("with the old file: %+v", got)
+	if got := b.run("relay", "--once"); got.status != 2 || !strings.Contains(got.err, "ends with a space or a line break") {
+		t.Errorf("with a line break in the file's name: %+v", got)
+	}
+	if _, err := os.Stat(path); err == nil {
+		t.Error("the command has created an empty file")
 	}
 }
 
