@@ -20,8 +20,9 @@ func (a *app) migrateCommand() *cobra.Command {
 		Long: `Create or update Waybill's tables, and River's too if you use River as the queue or as the
 fallback queue. If the database has been copied, this also repairs Waybill's sequences.
 
-It is safe to run this from several processes at once, and to repeat it after a failure. Your
-programs can keep running in the meantime, unless the tables are still in format 1.
+It is safe to run this from several processes at once, and to repeat it after a failure. Programs
+of the previous release can keep running in the meantime. For older ones, see
+docs/operate/upgrade.md.
 
 If you use your own migration tool, --print writes the SQL instead of running it. Step N
 upgrades the tables to format N. The SQL is for PostgreSQL, unless --store names another
@@ -75,12 +76,12 @@ func (a *app) migrate(cmd *cobra.Command, options wire.StoreOptions) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("read the format of the store: %w", err)
+	case state.Err() != nil:
+		return state.Err()
 	case state.Current():
 		printState(cmd, "store", changed)
-	default: // the role or an event trigger forbids the change, and this release can use the tables
-		fmt.Fprintf(cmd.OutOrStdout(), "the schema of the store is still in format %d: migrate as its owner to get format %d, "+
-			"and check that no event trigger forbids that\n",
-			state.Format, state.Newest)
+	default:
+		fmt.Fprintf(cmd.OutOrStdout(), "the store works, but %s: migrate as the owner of the tables to repair that\n", state.Repairs[0].Problem)
 	}
 	for _, url := range []string{a.backend, a.fallback} {
 		if !a.queues.hasTables(url) {
@@ -114,11 +115,9 @@ func printFormat(cmd *cobra.Command, options wire.StoreOptions) error {
 		text = fmt.Sprintf("%v\nthe migration can't finish yet, because %v", problem, clash)
 	case problem != nil:
 		text = problem.Error()
-	case clash != nil:
-		text = fmt.Sprintf("the tables have format %d, and can't be migrated yet, because %v", state.Format, clash)
 	case !state.Current():
-		text = fmt.Sprintf("the tables have format %d, which works: run `bridge migrate` to get format %d",
-			state.Format, state.Newest)
+		text = fmt.Sprintf("the tables have format %d and work, but %s: run `bridge migrate` to repair that",
+			state.Format, state.Repairs[0].Problem)
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
 	return err

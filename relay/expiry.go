@@ -89,7 +89,7 @@ func (e *expiring) ack(row store.Claimed) store.Ack {
 	if age > time.Second {
 		age = age.Truncate(time.Second)
 	}
-	ack := record.Expiry(row.Message, age) // earlier releases recognize an expiry by the beginning of its text
+	ack := record.Expiry(row.Message, age) // an expiry is recognized by the beginning of its text
 	ack.Error += fmt.Sprintf(", and was cancelled early because the rest of its %s seemed too short to get through the queue", e.after)
 	return ack
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/engine/window"
-	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -83,7 +82,7 @@ func (e *expiring) learn(row waybill.Row) {
 		needed = e.allowFor(wait)
 	}
 	switch {
-	case wait >= left, row.Status == waybill.Cancelled && left <= flow.OldMargin(e.after):
+	case wait >= left, row.Status == waybill.Cancelled && left <= e.leastMargin():
 		// The first such wait only starts a small margin, because it may be the restart of a worker.
 		e.minTimeLeft, e.expiredAt = max(e.minTimeLeft, needed, e.allowFor(0)), time.Now()
 	case left < (e.after+e.minTimeLeft)/2:
@@ -94,9 +93,12 @@ func (e *expiring) learn(row waybill.Row) {
 	}
 }
 
+// leastMargin is the time that a row needs to get from the take to the start of its run.
+func (e *expiring) leastMargin() time.Duration { return min(time.Second, e.after/10) }
+
 // allowFor returns the margin for a wait. That is about twice as long, because waits vary.
 func (e *expiring) allowFor(wait time.Duration) time.Duration {
-	return max(flow.OldMargin(e.after), min(2*wait, wait+(e.after-wait)/2))
+	return max(e.leastMargin(), min(2*wait, wait+(e.after-wait)/2))
 }
 
 // minTimeLeft lists the receivers that have a margin, or whose rows are being dropped.

@@ -17,7 +17,7 @@ type Tally struct {
 	Owed      int64     `json:"owed"`    // deliveries when Sample ran; -1 if it did not
 	Bytes     int64     `json:"bytes,omitempty"`
 
-	// These three count the deliveries that got the status Cancelled. Tables of release 0.9.0 don't keep them.
+	// These three count the deliveries that got the status Cancelled.
 
 	ExpiredDeliveries int64 `json:"expired_deliveries,omitempty"` // because of Options.ExpiresAfter
 	Cancelled         int64 `json:"cancelled,omitempty"`          // by their receiver, or while they ran

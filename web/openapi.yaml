@@ -390,7 +390,7 @@ components:
     for: {name: for, in: query, description: "how long, as in 30m; without it, until it is resumed", schema: {type: string}}
     keep: {name: keep, in: query, description: "the age of what stays, as in 90d; defaults to the Keep of the store, or 30d", schema: {type: string}}
     older_than: {name: older_than, in: query, description: another name of keep, schema: {type: string}}
-    its_lane: {name: lane, in: query, deprecated: true, description: must be the lane of the receiver, schema: {type: string}}
+    its_lane: {name: lane, in: query, description: must be the lane of the receiver, schema: {type: string}}
     cause: {name: cause, in: query, description: only failed deliveries with this error of /api/errors, schema: {type: string}}
     limit: {name: limit, in: query, description: "at most this many, oldest first", schema: {type: integer, minimum: 1}}
     dry_run: {name: dry_run, in: query, description: "a POST only counts, as a GET does", schema: {type: boolean}}

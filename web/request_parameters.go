@@ -206,7 +206,7 @@ func (r *request) receiverKey(name string) (string, error) {
 	return key.(string), nil
 }
 
-// checkLane accepts a lane that only repeats the lane of the receiver, as in older links.
+// checkLane refuses a lane unless it only repeats that of the receiver, because it would look like a filter.
 func (r *request) checkLane(receiver string) error {
 	lane := r.FormValue("lane")
 	if lane == "" {

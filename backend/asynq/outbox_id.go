@@ -14,10 +14,9 @@ import (
 // almost every task then changes a page that the database has to log or write in full, which triples the WAL. So the
 // Outbox generates ids that begin with the time, and their labels are appended to the index.
 //
-// Release 0.8.0 can't compute those labels, but its Inspector also looks for the unique key that TaskID gives to an
-// unfinished delivery. These tasks get that key as well, so it still finds them during a deploy. The key is random too,
-// but its index only has the unfinished tasks. It adds about 0.5 kB of WAL to each task, but only about 1% of its CPU time.
-// It also makes Enqueue refuse a TaskID that repeats the generated id of an unfinished task, as Asynq does.
+// These tasks also get the unique key that TaskID gives to an unfinished delivery, so that Enqueue refuses a TaskID that
+// repeats the generated id of an unfinished task, as Asynq does. That key is random too, but its index only has the
+// unfinished tasks. It adds about 0.5 kB of WAL to each task, but only about 1% of its CPU time.
 
 // soon is how far ahead a task can be scheduled and still get an ordered id. Tasks that wait for days would make the
 // index of unique keys large, and each of them would change a random page of it twice.

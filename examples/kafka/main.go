@@ -35,7 +35,7 @@ var (
 	topic  = flag.String("topic", "invoices", "the topic for the lines of the input")
 	client = flag.String("client", "franz-go", "franz-go or kafka-go")
 	move   = flag.Bool("move", false, "first move the unsent rows of the table outbox")
-	step   = flag.Int("switch", 0, "deploy 1 or 2 of a switch from the recipe of Waybill 0.10.0")
+	step   = flag.Int("switch", 0, "deploy 1 or 2 of a change in the number of shards")
 )
 
 func main() {

@@ -13,9 +13,9 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// You only need this file to move keys to other shards in a rolling deploy, because you are changing the number of
-// shards or switching from the recipe of Waybill 0.10.0. Waybill keeps messages in order within a shard, but during the
-// switch, a key has messages in both its old and its new one.
+// You only need this file to move keys to other shards in a rolling deploy, such as when you change the number of
+// shards. Waybill keeps messages in order within a shard, but during the switch, a key has messages in both its old and
+// its new one.
 //
 // First make oldShard match your old code. If you are changing the number of shards, also give the new ones new names,
 // such as invoices/v2-17. inTurn reads Waybill's table in PostgreSQL, so if you use a namespace, write that in place of
@@ -25,8 +25,7 @@ import (
 // Then deploy three times, and let each deploy reach every program that fires or publishes messages before you start the
 // next:
 //
-//  1. With declareOutbox(reg, oldShard, inTurn(pool, kafka)), every replica learns to respect both kinds of shard. If
-//     you come from 0.10.0, franz-go no longer loses messages.
+//  1. With declareOutbox(reg, oldShard, inTurn(pool, kafka)), every replica learns to respect both kinds of shard.
 //  2. With declareOutbox(reg, sharder(kafka), inTurn(pool, kafka)), new messages go to the new shards.
 //  3. With declareOutbox(reg, sharder(kafka), publisher(kafka)), you can delete this file.
 //

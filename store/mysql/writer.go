@@ -11,7 +11,7 @@ import (
 
 // writer is what all calls in one transaction share, even if they come through different stores.
 type writer struct {
-	// id marks the transaction's rows in the column session_id. Release 0.8.0 wrote the id of the connection there, but a
+	// id marks the transaction's rows in the column session_id. The id of the connection wouldn't do, because a
 	// proxy can make that up, and a restarted server uses it again while it is still rolling back the rows that have it.
 	id         int64
 	hasWritten atomic.Bool

@@ -10,8 +10,8 @@ import (
 //
 // A due row that may not start yet, because of order or a limit, is held. Claims must skip such rows
 // without reading them, and must find the next rows of one key. A column with its own index would do that,
-// but would make each write of a delivery dearer, and earlier releases would claim held rows. With a time
-// in the far future, the index of due rows has each key's rows together and in order.
+// but would make each write of a delivery more expensive. With a time in the far future,
+// the index of due rows has each key's rows together and in order.
 //
 // Two targets with the same Key share their order and their limits. With Flow.Latest they replace each other's rows.
 type Key int64

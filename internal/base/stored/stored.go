@@ -1,11 +1,10 @@
 // Package stored has the values that mean more than their columns say.
 //
-// A release must work alongside earlier ones on the same tables. So several features have no column of their
-// own, and use special values in columns that earlier releases know. Databases hold these values, so
-// none of them may ever change. The test has each as a literal.
+// Several features don't have a column of their own, and use special values in other columns. Databases hold these
+// values, so none of them may ever change, and the test has each as a literal. Give new state a column instead.
 //
 //	column                  value                                  meaning
-//	batch.options           BatchFence among its "ordered"         relays of 0.8.0 must not end the batch
+//	batch.options           BatchFence among its "ordered"         nothing; it is skipped when the row is read
 //	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
 //	delivery.last_error     StoppedError                           a worker's stop has interrupted its last run
 //	delivery.receiver       begins with PlaceholderPrefix          the row is a placeholder for a subscriber
@@ -23,7 +22,7 @@
 //	history.answer          DeletedAnswer                          an operator has deleted the task
 //	history.error           contains Unreceived                    no receiver got the delivery's failure event
 //	history.error           begins with Expired                    the delivery has expired
-//	incoming.retry_at       not before due_at, without an error    only older relays wait for that time
+//	incoming.retry_at       not before due_at, without an error    the row is waiting, and hasn't failed
 //	pause.lane              a CommandKind                          a schedule is paused, or is to run now
 //	process.digest          see heartbeat.Digest                   the declarations of a process
 //
@@ -36,7 +35,7 @@ import (
 	"time"
 )
 
-// These values mark an event for a prune. An earlier release that reads them deletes less, never more.
+// These values mark an event for a prune.
 const (
 	// DeleteHeader has the event's waybill.Deletion. Stores do not return it.
 	DeleteHeader = "waybill:delete"
@@ -107,11 +106,11 @@ const (
 )
 
 // Unreceived is in the error of a failed delivery, before the reason. Operators can search for it. It only stands for
-// the fact where history.failure_unreceived is null, because release 0.8.0 doesn't know that column.
+// the fact where history.failure_unreceived is null, as in rows from before that column was added.
 const Unreceived = "no receiver got the failure event"
 
 // Expired begins the error of an expired delivery. It only stands for the fact where history.has_expired is null,
-// because release 0.9.0 doesn't know that column.
+// as in rows from before that column was added.
 const Expired = "expired: it did not succeed within "
 
 // ResumeRequest returns the id in the TaskLabel of an ActionEvent that asks the relays of a lane to end one
@@ -120,7 +119,7 @@ func ResumeRequest(lane string, pausedSince time.Time) string {
 	return fmt.Sprintf("%sresume %s %d", OwnPrefix, lane, pausedSince.Unix())
 }
 
-// BatchFence looks to 0.8.0 like a receiver that its relays don't declare. Its commands show it after "must declare".
+// BatchFence isn't the name of a receiver, although batches that releases up to 0.14.0 have started can list it as one.
 const BatchFence = "that it runs Waybill 0.9.0 or later"
 
 // PausedByRiver is the author of a pause that River's tools have set.

@@ -105,8 +105,8 @@ func (a *address) url() string {
 	return u.String()
 }
 
-// newOptions are options of go-redis v9.23 that older versions refuse. They only tune its pools,
-// and the commands were released with that version.
+// newOptions are options of go-redis v9.23 that older versions refuse. They only tune its pools, so a
+// program that is built with an older one can share a URL with the released commands.
 var newOptions = []string{
 	"conn_max_lifetime_jitter", "pipeline_pool_size", "pipeline_read_buffer_size", "pipeline_write_buffer_size",
 }

@@ -14,7 +14,7 @@ import (
 const lockTakenAfter = 15 * time.Second
 
 // PoolerHints has at most one hint, which says what a pooler or proxy costs these lanes, and what to set. It leaves out
-// what the team has already dealt with, and older releases, which don't have the remedies.
+// what the team has already dealt with.
 func PoolerHints(b *read.Backlog, lanes ...*read.Lane) []string {
 	var slowToStart, slowToFetch, parts []string
 	slowToRestart := false

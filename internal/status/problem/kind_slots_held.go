@@ -89,7 +89,6 @@ func hanging(s *read.State, open []*read.Receiver) (found []Finding) {
 	return found
 }
 
-// listHanging is empty for the worker of an earlier release, which doesn't report the ids.
 func listHanging(ids []int64) string {
 	var shown []string
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {

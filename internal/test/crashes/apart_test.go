@@ -46,7 +46,7 @@ func TestNoHarmlessJobFails(t *testing.T) {
 	t.Parallel()
 	bubble.Slow(t)
 	for name, o := range map[string]options{
-		"default": {}, "limit of 4": {maxLostRuns: 4}, "limit of 7": {maxLostRuns: 7}, "old relay": {maxLostRuns: 4, oldRelay: true},
+		"default": {}, "limit of 4": {maxLostRuns: 4}, "limit of 7": {maxLostRuns: 7},
 	} {
 		scenario(t, name, o, func(b *testBundle) {
 			b.fire(2, video(time.Minute))

@@ -10,8 +10,8 @@ import (
 // Arrivals returns how many deliveries arrived in each minute with a sample, and in all other minutes together.
 //
 // No table counts arrivals, because that would slow down each transaction that fires. So they are calculated: what
-// was settled, plus the growth of the backlog until the next sample. Older tables don't count cancellations,
-// so the result can be negative. Such a delivery arrived when the backlog grew, so the difference is
+// was settled, plus the growth of the backlog until the next sample. A minute's counts can lack
+// cancellations, so the result can be negative. Such a delivery arrived when the backlog grew, so the difference is
 // subtracted from the last minutes with a growth.
 func Arrivals(minutes []figures.Minute, current time.Time, owedNow int64) (each []int64, inGaps int64) {
 	var backlog layers
