@@ -7,27 +7,26 @@
 //
 //	eval "$(make -s services)"
 //	go test -tags system ./internal/test/behaviour                               # what CI runs
-//	go test -tags soak ./internal/test/behaviour                                 # all scenarios, and the proof
+//	go test -tags soak ./internal/test/behaviour                                 # all scenarios
 //	go test -tags soak ./internal/test/behaviour -v -run Behaviour/mysql/kills   # some, with their logs and facts
-//	go test -tags soak ./internal/test/behaviour -old 432d472f -new 8b2c6d6c     # any two commits since 0.8.0
 //
 // Add -count=1 after you change Waybill, because Go's test cache doesn't know what the program is built from.
 //
 // A scenario is named place/trouble/options, where the place is postgres, mysql, sqlite or outbox. The subtest "proof"
-// checks that comparing 0.8.0 with 0.9.0 finds the faults that 0.9.0 is known to have.
+// plants faults in one side, and checks that the comparison finds them.
 //
 // # Adding a scenario
 //
 // Write a function with the steps in steps_test.go, and add it to the list in scenarios_test.go. If it makes sense with
 // every ordinary option, add it to combinations_test.go instead. Run it once with -v, and check that its facts are the
-// ones that you expect. A scenario that needs the API of 0.10.0 goes into results_test.go, and isn't played with older
-// releases. End it with noteDetails if you can, which also compares each run, each call of a hook and the history.
+// ones that you expect. A scenario that needs the worker's hooks goes into results_test.go. End it with noteDetails if
+// you can, which also compares each run, each call of a hook and the history.
 //
 // The facts must stay the same if the machine pauses for 6 seconds at any point, so follow these rules:
 //
 //   - To make a run slow, block it until the scenario opens the gate. Only blocked runs count as running at once,
 //     because quick ones overlap by chance.
-//   - Use await for what every release has to do, and allow for what only some do. What you allow must either happen
+//   - Use await for what both sides have to do, and allow for what only one may do. What you allow must either happen
 //     long before the limit, or not at all.
 //   - Only kill the program or end the scenario when every job has finished, is blocked, or can't start.
 //   - If chance decides which of several jobs runs, give them the same name.

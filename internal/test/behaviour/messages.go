@@ -14,10 +14,9 @@ type Config struct {
 	Namespace string
 	Redis     string        // if this URL is set, jobs are tasks of the Asynq Outbox
 	Drain     time.Duration // how long runs may continue after a stop
-	MaxConns  int           // of the MySQL store, in the releases that have this option
+	MaxConns  int           // of the MySQL store
 	Receivers map[string]Options
 
-	// These need 0.10.0.
 	Hooks      bool // report the calls of the worker's hooks
 	Quarantine bool // only together with Hooks
 	NewServer  bool // use Outbox.NewServer
@@ -34,7 +33,6 @@ type Options struct {
 	Backoff        waybill.Backoff
 	IdleOrder      bool // the lane also has an ordered receiver that never gets an event, so it fetches ahead
 
-	// These need 0.10.0.
 	ExpiresAfter time.Duration
 	MaxEvents    int   // if this is set, the receiver uses OnMany
 	Except       bool  // a call says which of its events have failed, instead of returning the first error

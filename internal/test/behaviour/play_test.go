@@ -34,22 +34,11 @@ func serversOf(t *testing.T, place string) Config {
 }
 
 // A build is the program with the code of one commit.
-type build struct {
-	commit, path string
-	before10     bool // the commit is older than 0.10.0
-}
+type build struct{ commit, path string }
 
-func buildAll(t *testing.T, commits ...string) (builds []build) {
+func buildAt(t *testing.T, commit string) build {
 	const messages, main = "internal/test/behaviour", "internal/test/behaviour/program"
-	for _, commit := range commits {
-		b, tags := build{commit: commit, before10: !release.Includes(t, commit, release10)}, ""
-		if b.before10 {
-			tags = "before_0_10"
-		}
-		b.path = release.BuildWithTags(t, tags, commit, main, main, messages)
-		builds = append(builds, b)
-	}
-	return builds
+	return build{commit, release.Build(t, commit, main, main, messages)}
 }
 
 // subtests run side by side. Unlike t.Parallel, they aren't limited to the number of cores.
@@ -62,20 +51,16 @@ func (s *subtests) run(t *testing.T, name string, test func(*testing.T)) {
 	})
 }
 
-// playAll plays a scenario with all builds at the same time, and returns the facts of each.
-func playAll(t *testing.T, c scenario, servers Config, builds []build) []facts {
-	all := make([]facts, len(builds))
+// playBoth plays a scenario with both builds at the same time, and returns the facts of each.
+func playBoth(t *testing.T, c scenario, servers Config, old, current build) (was, now facts) {
 	var sides subtests
-	for i, b := range builds {
-		sides.run(t, b.commit, func(t *testing.T) { all[i] = play(t, c, servers, b.path) })
-	}
+	sides.run(t, old.commit, func(t *testing.T) { was = play(t, c, servers, old.path) })
+	sides.run(t, current.commit, func(t *testing.T) { now = play(t, c, servers, current.path) })
 	sides.Wait()
-	for i, b := range builds {
-		if all[i] == nil {
-			t.Fatalf("there is nothing to compare, because %s didn't reach the end of the scenario", b.commit)
-		}
+	if was == nil || now == nil {
+		t.Fatal("there is nothing to compare, because one side didn't reach the end of the scenario")
 	}
-	return all
+	return was, now
 }
 
 var namespaces atomic.Int64
@@ -86,7 +71,7 @@ func play(t *testing.T, c scenario, config Config, path string) facts {
 		config.Address = filepath.Join(config.Address, config.Namespace+".db")
 	}
 	config.Drain, config.MaxConns = c.drain, c.maxConns
-	config.Hooks, config.Quarantine, config.NewServer = c.needs10, c.quarantine, c.newServer
+	config.Hooks, config.Quarantine, config.NewServer = c.hooks, c.quarantine, c.newServer
 	config.Receivers = map[string]Options{troubled: c.troubled, healthy: c.healthy}
 	s := &side{
 		program: startProgram(t, path, config), path: path, config: config, options: c.troubled,

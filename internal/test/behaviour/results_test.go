@@ -20,8 +20,9 @@ const (
 	expiresAfter = patience
 )
 
-// since10 are the special cases that need 0.10.0.
-var since10 = []specialCase{
+// resultCases are the special cases about what a receiver returns and what becomes of its job. They run with the
+// worker's hooks.
+var resultCases = []specialCase{
 	{"sqlite", "postgres mysql", scenario{
 		name: "crashing-jobs/quarantine", play: crashingJobs, quarantine: true,
 	}},

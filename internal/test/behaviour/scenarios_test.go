@@ -19,7 +19,7 @@ type scenario struct {
 	newServer         bool
 	play              func(*side)
 	soakOnly          bool
-	needs10           bool // older releases than 0.10.0 don't play it
+	hooks             bool // the program reports the calls of the worker's hooks
 }
 
 type specialCase struct {
@@ -67,8 +67,8 @@ var specialCases = []specialCase{
 
 // scenariosOf returns all scenarios of a place, including those of the soak.
 func scenariosOf(place string) (all []scenario) {
-	for i, c := range slices.Concat(specialCases, since10) {
-		c.needs10 = i >= len(specialCases)
+	for i, c := range slices.Concat(specialCases, resultCases) {
+		c.hooks = i >= len(specialCases)
 		c.soakOnly = slices.Contains(strings.Fields(c.inSoak), place)
 		if c.soakOnly || slices.Contains(strings.Fields(c.always), place) {
 			all = append(all, c.scenario)

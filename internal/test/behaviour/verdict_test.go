@@ -16,8 +16,8 @@ func (i intention) matches(scenario string) bool {
 	return regexp.MustCompile("^(" + i.scenarios + ")$").MatchString(scenario)
 }
 
-// verdict returns what is wrong with the results of a scenario, or nothing. was has the facts of the commit old.
-func verdict(scenario, old string, was, now facts, intentions []intention) (text string) {
+// verdict returns what is wrong with the results of a scenario, or nothing. was has the facts of the last release.
+func verdict(scenario string, was, now facts, intentions []intention) (text string) {
 	if was[stuck] != "" && now[stuck] != "" {
 		text += fmt.Sprintf("This scenario proves nothing, because both sides got stuck. The new one waited in vain until %s.\n"+
 			"Check the logs, and correct the scenario.\n", now[stuck])
@@ -25,7 +25,7 @@ func verdict(scenario, old string, was, now facts, intentions []intention) (text
 	found := differences(was, now)
 	var listed []difference
 	for _, i := range intentions {
-		if i.release == old && i.matches(scenario) {
+		if i.matches(scenario) {
 			listed = append(listed, i.differences...)
 		}
 	}
@@ -43,9 +43,9 @@ func verdict(scenario, old string, was, now facts, intentions []intention) (text
 		}
 	}
 	if changes != "" {
-		text += fmt.Sprintf("The same program behaves differently than it did with %s:\n%s", old, changes) +
+		text += fmt.Sprintf("The same program behaves differently than it did with the last release:\n%s", changes) +
 			fmt.Sprintf("If that is a mistake, fix the code. If you intend it, add this to %s, with your reason:\n", intendedFile) +
-			fmt.Sprintf("    {release: %q, scenarios: %q, reason: \"\", differences: []difference{\n%s    }},\n", old, scenario, entry)
+			fmt.Sprintf("    {scenarios: %q, reason: \"\", differences: []difference{\n%s    }},\n", scenario, entry)
 	}
 	return text
 }
@@ -60,8 +60,6 @@ func TestIntendedDifferencesAreValid(t *testing.T) {
 	}
 	for _, i := range intended {
 		switch entry := fmt.Sprintf("the entry for %q in %s", i.scenarios, intendedFile); {
-		case !slices.Contains(releases, i.release):
-			t.Errorf("%s is for %s, which is no longer compared: remove it", entry, i.release)
 		case !slices.ContainsFunc(names, i.matches):
 			t.Errorf("%s doesn't match any scenario: correct or remove it", entry)
 		case strings.TrimSpace(i.reason) == "" || len(i.differences) == 0:
@@ -72,22 +70,21 @@ func TestIntendedDifferencesAreValid(t *testing.T) {
 
 func TestVerdictOnTwoSides(t *testing.T) {
 	once, twice, nothing := facts{"starts": "1"}, facts{"starts": "2"}, facts{stuck: "a job starts"}
-	intentions := []intention{{release: "old", scenarios: "listed", differences: []difference{{"starts", "1", "2"}}}}
+	intentions := []intention{{scenarios: "listed", differences: []difference{{"starts", "1", "2"}}}}
 	for _, c := range []struct {
-		name, scenario, old string
-		was, now            facts
-		want                string
+		name, scenario string
+		was, now       facts
+		want           string
 	}{
-		{"equal", "other", "old", once, once, ""},
-		{"intended", "listed", "old", once, twice, ""},
-		{"another scenario", "unlisted", "old", once, twice, `starts: was "1", is now "2"`},
-		{"another release", "listed", "older", once, twice, `starts: was "1", is now "2"`},
-		{"another value", "listed", "old", once, facts{"starts": "3"}, `starts: was "1", is now "3"`},
-		{"stale entry", "listed", "old", once, once, "out of date"},
-		{"one side stuck", "other", "old", once, nothing, stuck},
-		{"both sides stuck", "other", "old", nothing, nothing, "proves nothing"},
+		{"equal", "other", once, once, ""},
+		{"intended", "listed", once, twice, ""},
+		{"another scenario", "unlisted", once, twice, `starts: was "1", is now "2"`},
+		{"another value", "listed", once, facts{"starts": "3"}, `starts: was "1", is now "3"`},
+		{"stale entry", "listed", once, once, "out of date"},
+		{"one side stuck", "other", once, nothing, stuck},
+		{"both sides stuck", "other", nothing, nothing, "proves nothing"},
 	} {
-		got := verdict(c.scenario, c.old, c.was, c.now, intentions)
+		got := verdict(c.scenario, c.was, c.now, intentions)
 		if !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s: the verdict is %q, want %q", c.name, got, c.want)
 		}

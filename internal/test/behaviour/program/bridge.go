@@ -26,10 +26,7 @@ func declare[T troubledJob | healthyJob](name string, config behaviour.Config, r
 	o := config.Receivers[name]
 	options := waybill.Options{
 		Lane: name, MaxAttempts: o.MaxAttempts, Timeout: o.Timeout, Lease: o.Lease, Flow: flowOf(o), OnFailure: failureEvent,
-		GiveUpAfter: o.GiveUpAfter, Backoff: o.Backoff,
-	}
-	if o.ExpiresAfter > 0 {
-		newer.expire(&options, o.ExpiresAfter)
+		GiveUpAfter: o.GiveUpAfter, Backoff: o.Backoff, ExpiresAfter: o.ExpiresAfter,
 	}
 	if o.Keyed || o.Ordered {
 		options.Flow.Key = waybill.KeyOf(func(job T) string { return behaviour.Job(job).Key })
@@ -48,7 +45,7 @@ func declare[T troubledJob | healthyJob](name string, config behaviour.Config, r
 	waybill.Declare[T](reg, name)
 	switch {
 	case o.MaxEvents > 0:
-		newer.onMany(reg, name, options, o, r)
+		onMany(reg, name, options, o, r)
 	case !o.OnTx:
 		waybill.On(reg, name, run, options)
 	case config.Store == "postgres":
@@ -67,7 +64,7 @@ func declare[T troubledJob | healthyJob](name string, config behaviour.Config, r
 func newBridge(config behaviour.Config, st store.Store, r *receiver) engine {
 	options := bridge.Options{Drain: config.Drain}
 	if config.Hooks {
-		newer.watch(&options, config, r)
+		watch(&options, config, r)
 	}
 	return engine{
 		event: func(job behaviour.Job) any {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"reflect"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -39,10 +38,7 @@ func openDatabase(ctx context.Context, config behaviour.Config, reg *waybill.Reg
 	case "postgres":
 		return openPostgres(ctx, config, reg)
 	case "mysql":
-		options := mysql.Options{Namespace: config.Namespace, Timeout: callTimeout}
-		if limit := reflect.ValueOf(&options).Elem().FieldByName("MaxConns"); limit.IsValid() {
-			limit.SetInt(int64(config.MaxConns))
-		}
+		options := mysql.Options{Namespace: config.Namespace, Timeout: callTimeout, MaxConns: config.MaxConns}
 		must(mysql.Migrate(ctx, config.Address, options))
 		st := must(mysql.Open(ctx, config.Address, reg, options))
 		return database{st, st, must(sql.Open("mysql", config.Address)), sqlPool(must(sql.Open("mysql", config.Address)))}

@@ -1,6 +1,5 @@
-// Program is the application that package behaviour builds against each release. It follows the commands on its
-// standard input, and reports what its receivers see. It may only use public API that all compared releases have,
-// except in since_0_10.go.
+// Program is the application that package behaviour builds against the last release and against the checkout. It follows
+// the commands on its standard input, and reports what its receivers see. It may only use public API that both have.
 package main
 
 import (

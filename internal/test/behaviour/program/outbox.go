@@ -37,7 +37,7 @@ func newOutbox(config behaviour.Config, st store.Store, r *receiver) engine {
 		run: func(ctx context.Context) error {
 			var server *asynq.Server
 			if config.NewServer {
-				server = newer.newServer(outbox, redis, settings)
+				server = outbox.NewServer(redis, settings)
 			} else {
 				server = asynq.NewServer(redis, settings)
 			}

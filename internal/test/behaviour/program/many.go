@@ -1,0 +1,37 @@
+package main
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/behaviour"
+)
+
+func onMany(reg *waybill.Registry, name string, options waybill.Options, o behaviour.Options, r *receiver) {
+	options.MaxEvents = o.MaxEvents
+	dest := &destination{quota: o.Quota}
+	waybill.OnMany(reg, name, func(ctx context.Context, jobs []troubledJob) error {
+		deliveries := waybill.DeliveriesFrom(ctx)
+		var call []int64
+		for _, d := range deliveries {
+			call = append(call, d.Event.ID)
+		}
+		for _, d := range deliveries {
+			reportStart(d, call)
+		}
+		if err := dest.admit(call); err != nil {
+			return err
+		}
+		var first error
+		failed := map[int]error{}
+		for i, job := range jobs {
+			failed[i] = r.act(ctx, deliveries[i], behaviour.Job(job))
+			first = cmp.Or(first, failed[i])
+		}
+		if o.Except {
+			return waybill.Except(failed)
+		}
+		return first
+	}, options)
+}
