@@ -51,7 +51,7 @@ func setupTasks(t *testing.T, queue, secondID string) *testBundle {
 	}
 	must(st.Heartbeat(t.Context(), store.Process{
 		ID: "host:1:aa", Kind: "relay", Lanes: []string{"asynq-bulk"}, Receivers: []string{key},
-		Queue: &store.QueueState{Receivers: []string{key}, Flow: true},
+		Queue: &store.QueueState{Receivers: []string{key}},
 	}))
 	return b
 }
@@ -146,6 +146,8 @@ func TestANumberIsAlwaysADelivery(t *testing.T) {
 		b := setupTasks(t, "bulk", "1")
 		b.prints("queue bulk (mail)", "show", "1")
 		b.prints("queue bulk (resize)", "show", "task", "1")
+		b.prints("cancelled: 1\n", "cancel", "task", "1")
+		b.prints("cancelled at", "show", "2")
 	})
 }
 
@@ -208,19 +210,6 @@ func TestCancelDismissesAFailedDeliveryByItsID(t *testing.T) {
 		b.prints("cancelled: 0\ndelivery 2: Not completed", "cancel", "2")
 		b.prints("only with --status cancelled", "retry", "2")
 		b.prints("would be retried: 1\n", "retry", "--queue", "bulk", "--dry-run")
-	})
-}
-
-func TestShowWarnsOfATaskWhoseIDIsANumber(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupTasks(t, "bulk", "1")
-		if got := b.succeeds("show", "1"); !strings.Contains(got.out, "(resize)") || !strings.Contains(got.err, "delivery 1") {
-			t.Errorf("output %q, log %q", got.out, got.err)
-		}
-		b.prints("(mail)", "show", "delivery", "1")
-		b.prints("cancelled: 1\n", "cancel", "task", "1")
-		b.prints("cancelled at", "show", "2")
 	})
 }
 

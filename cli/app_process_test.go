@@ -36,13 +36,12 @@ func TestStatusCountsUnfinishedDeliveriesOfAReceiver(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		b.fire(3)
-		b.succeeds("fire", "order.placed", "--payload", "{}", "--delay", "1h")
+		b.fire(4)
 		b.succeeds("cancel", "1")
-		var got struct{ Receivers []struct{ Owed, Waiting int } }
+		var got struct{ Receivers []struct{ Owed int } }
 		err := json.Unmarshal([]byte(b.run("status", "--json").out), &got)
-		if err != nil || len(got.Receivers) != 1 || got.Receivers[0].Owed != 3 || got.Receivers[0].Waiting != 2 {
-			t.Errorf("%+v, %v; want 3 owed, of which 2 are waiting", got, err)
+		if err != nil || len(got.Receivers) != 1 || got.Receivers[0].Owed != 3 {
+			t.Errorf("%+v, %v; want 3 owed", got, err)
 		}
 	})
 }

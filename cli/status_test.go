@@ -201,7 +201,7 @@ func TestLimitWarnsOfAnOrderThatRelaysLack(t *testing.T) {
 		b := setup(t, orderedReceiver)
 		st := b.openSQLite(waybill.NewRegistry())
 		st.SetClockOffset(-3 * time.Second)
-		relay := store.Process{ID: "relay", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{Flow: true, Receivers: []string{"crm"}}}
+		relay := store.Process{ID: "relay", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{Receivers: []string{"crm"}}}
 		if err := st.Heartbeat(t.Context(), relay); err != nil {
 			t.Fatal(err)
 		}

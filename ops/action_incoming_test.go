@@ -122,9 +122,7 @@ func TestStatusSaysWhyIncomingRowsWait(t *testing.T) {
 		"no relay": {nil, "There is no running relay that can fire them.\nStart one: $ bridge relay --all-lanes"},
 		"outbox": {&store.QueueState{Receivers: []string{stored.RabbitMQOutbox}},
 			"There is no running relay that can fire them.\nStart one: $ bridge relay --all-lanes"},
-		"old relay": {&store.QueueState{}, "All running relays are from an older release that can't see these rows: host:1\n" +
-			"Upgrade at least one of them. To see each process's version: $ bridge processes"},
-		"new relay": {&store.QueueState{Incoming: true}, "The relays either can't keep up or can't fire these rows.\n" +
+		"relay": {&store.QueueState{Incoming: true}, "The relays either can't keep up or can't fire these rows.\n" +
 			"Nothing is lost. Check the relays' logs for details. To list the rows: $ bridge incoming"},
 	} {
 		t.Run(name, func(t *testing.T) {

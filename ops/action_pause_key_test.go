@@ -159,23 +159,10 @@ func TestDeliveriesThatRunDuringAStatusAreNotLate(t *testing.T) {
 	})
 }
 
-func TestPauseOfAKeySaysWhenItCannotHold(t *testing.T) {
+func TestPauseOfAKeyNeedsAReceiverWithKeys(t *testing.T) {
 	withKeyedProgram(t, func(p *keyedProgram) {
 		if _, err := ops.PauseKey(p.Context(), p.tool, "mail", "a", 0, forAMove); !strings.Contains(fmt.Sprint(err), "have no keys") {
 			t.Errorf("a receiver without keys gives %v", err)
-		}
-		p.must(nil, p.tool.Heartbeat(p.Context(), store.Process{
-			ID: "old:1:abc", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{Flow: true},
-		}))
-		effect, err := ops.PauseKey(p.Context(), p.tool, "crm", "a", 0, forAMove)
-		p.must(nil, err)
-		report, err := ops.Status(p.Context(), p.tool, nil)
-		p.must(nil, err)
-		if !strings.Contains(effect.Text, "are ignoring the pause") || !strings.HasSuffix(effect.Text, "upgrade old:1") {
-			t.Errorf("the pause says %q", effect.Text)
-		}
-		if got := fmt.Sprint(report.Problems); !strings.Contains(got, "key a of crm is paused, but a relay from an older release is ignoring the pause: old:1") {
-			t.Errorf("the problems are %s", got)
 		}
 	})
 }

@@ -148,7 +148,7 @@ func TestStatusAndLimitsNameAFlowThatNoRelayApplies(t *testing.T) {
 
 		receivers := []string{"crm", "ledger", "mail"}
 		b.must(b.Heartbeat(b.Context(), store.Process{
-			ID: "relay", Kind: "relay", Lanes: []string{"default"}, Receivers: receivers, Queue: &store.QueueState{Flow: true, Receivers: receivers},
+			ID: "relay", Kind: "relay", Lanes: []string{"default"}, Receivers: receivers, Queue: &store.QueueState{Receivers: receivers},
 		}))
 		b.db.SetClockOffset(5 * time.Second)
 		want := []string{

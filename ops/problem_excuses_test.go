@@ -13,7 +13,6 @@ import (
 // whileEndpointsAreDown lets minutes pass, in which each attempt of crm fails.
 func (b *testBundle) whileEndpointsAreDown(minutes int) {
 	running := processes()
-	running[0].Queue.Flow = true
 	b.minutes(minutes, running, func() { b.end("crm", endpointDown) })
 }
 

@@ -70,7 +70,6 @@ func TestForeignMessagesThatWorkersReport(t *testing.T) {
 // idleProcesses have no runs, so the queue counts as empty.
 func idleProcesses() []store.Process {
 	idle := processes()
-	idle[0].Queue.Flow = true
 	idle[0].Queue.Lease = 300
 	idle[2].Running = 0
 	return idle

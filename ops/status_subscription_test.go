@@ -68,7 +68,7 @@ func (p *twoPrograms) run(program *testBundle) (stop func()) {
 func (p *twoPrograms) otherRelay(receivers ...string) {
 	relay := store.Process{
 		ID: "api:1:aa", Kind: "relay", Digest: "api", Lanes: []string{waybill.DefaultLane}, Receivers: receivers,
-		Queue: &store.QueueState{Receivers: receivers, Flow: true},
+		Queue: &store.QueueState{Receivers: receivers},
 	}
 	if err := p.api.Heartbeat(p.Context(), relay); err != nil {
 		p.Fatal(err)

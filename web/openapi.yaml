@@ -412,6 +412,29 @@ components:
     batch_size: {name: batch_size, in: query, description: "rows in each transaction", schema: {type: integer, minimum: 1}}
   # The rest comes from the Go types: go test ./web -run OpenAPI -update
   schemas:
+      advice.Basis:
+          type: object
+          required: [arrivals_per_second, backlog, confidence, cv, drain_per_second, samples]
+          properties:
+              arrivals_per_second:
+                  type: number
+              backlog:
+                  type: integer
+              confidence:
+                  type: number
+              cv:
+                  type: number
+              drain_per_second:
+                  type: number
+              run_seconds:
+                  description: the average; missing if only the rate is known
+                  type: number
+              samples:
+                  description: the runs that Drain was measured from, or 0
+                  type: integer
+              slots:
+                  description: missing if only the rate is known
+                  type: integer
       advice.Lane:
           type: object
           required: [arrivals_per_second, busy_seconds, drain_is_lower_bound, due, lane, oldest_queue_wait_seconds, queue_wait_p50_seconds, queue_wait_p99_seconds, queued, quiet_seconds, run_p99_seconds, runs]
@@ -581,6 +604,9 @@ components:
                   type: number
               live:
                   $ref: '#/components/schemas/advice.Lane'
+              load:
+                  $ref: '#/components/schemas/advice.Basis'
+                  description: Basis is the Answer's Load for scripts. It is missing for a file, which has no averages.
               long_wait_seconds:
                   description: the same at the confidence, or behind the whole backlog
                   type: number
@@ -1125,11 +1151,6 @@ components:
               fix:
                   description: the command that ends it
                   type: string
-              ignored_by:
-                  description: IgnoredBy are the running relays of an older release. The pause does not hold while there is one.
-                  type: array
-                  items:
-                      type: string
               reason:
                   type: string
               receiver:
@@ -1393,7 +1414,7 @@ components:
                   type: string
       ops.Receiver:
           type: object
-          required: [cancelled_last_hour, declared, done_in_seconds, done_per_minute, expired_last_hour, failed, in_per_minute, lane, name, pause, ready, receiver, retrying, running, scheduled, state, waiting]
+          required: [cancelled_last_hour, declared, done_in_seconds, done_per_minute, expired_last_hour, failed, in_per_minute, lane, name, owed, pause, ready, receiver, retrying, running, scheduled, state, waiting]
           properties:
               asynq_queue:
                   description: AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
@@ -1443,6 +1464,9 @@ components:
                   description: Oldest is when the oldest owed delivery was due for the first time, before its attempts.
                   type: string
                   format: date-time
+              owed:
+                  description: 'unfinished: waiting, scheduled, running or retrying'
+                  type: integer
               pause:
                   anyOf:
                       - $ref: '#/components/schemas/store.Pause'
@@ -1706,11 +1730,6 @@ components:
               fix:
                   description: the command that ends it
                   type: string
-              ignored_by:
-                  description: IgnoredBy are the running relays of an older release. The pause does not hold while there is one.
-                  type: array
-                  items:
-                      type: string
               reason:
                   type: string
               since:
@@ -2135,16 +2154,10 @@ components:
           type: object
           required: [drain, size, stalled, waiting]
           properties:
-              awaiting_migration:
-                  description: AwaitingMigration are those of Receivers that don't run, because the tables are too old for their shared rate.
-                  type: array
-                  items:
-                      type: string
               built_in_lease:
                   description: BuiltInLease reports that some of the worker's receivers have a lease of 5 minutes because nobody has chosen one.
                   type: boolean
               cancels:
-                  description: Cancels reports that the worker obeys the cancel of a running delivery. Earlier releases ignore it.
                   type: boolean
               connection_limit:
                   description: ConnectionLimit is the error and its remedy while MySQL keeps refusing new connections of the process. A process with several heartbeats sets it in only one.
@@ -2161,7 +2174,6 @@ components:
                   description: how many workers start per second; 0 is unknown
                   type: number
               expiry:
-                  description: Expiry reports that the relay cancels expired deliveries itself. Release 0.9.0 leaves that to the workers.
                   type: boolean
               fallback:
                   description: Fallback is why messages go to the second queue.
@@ -2172,7 +2184,6 @@ components:
                   items:
                       type: string
               flow:
-                  description: Flow reports that the relay applies order and limits. Earlier releases ignore them.
                   type: boolean
               foreign:
                   description: Foreign are the lanes in which a worker found messages of another program.
@@ -2206,7 +2217,7 @@ components:
                   description: InMemory reports that the relay's messages end with its process.
                   type: boolean
               incoming:
-                  description: Incoming reports that the relay fires the rows of table incoming. Earlier releases and outboxes do not.
+                  description: Incoming reports that the relay fires the rows of table incoming. The relay of an Outbox doesn't.
                   type: boolean
               isolated:
                   description: Isolated has the ids of up to 100 deliveries that the worker has put off because of their lost runs.
@@ -2214,7 +2225,7 @@ components:
                   items:
                       type: integer
               keyed:
-                  description: Keyed are those of Receivers whose deliveries have keys. Only a relay with Pauses reports them.
+                  description: Keyed are those of Receivers whose deliveries have keys.
                   type: array
                   items:
                       type: string
@@ -2232,7 +2243,7 @@ components:
                   description: of its messages, in seconds
                   type: number
               max_lost_runs:
-                  description: MaxLostRuns is how many lost runs make the relay fail a delivery. Releases up to 0.9.0 don't report it.
+                  description: MaxLostRuns is how many lost runs make the relay fail a delivery.
                   type: integer
               missing_grants:
                   description: MissingGrants has the statements that end Refused, if the process's user in MySQL lacks grants.
@@ -2240,7 +2251,7 @@ components:
                   items:
                       type: string
               no_window:
-                  description: NoWindow reports that the relay enqueues all due rows at once. Earlier releases do not report it.
+                  description: NoWindow reports that the relay enqueues all due rows at once.
                   type: boolean
               paused:
                   description: Paused is the name of the queue while the tools of Asynq or River have paused it.
@@ -2252,7 +2263,6 @@ components:
                   type: string
                   format: date-time
               pauses:
-                  description: Pauses reports that the relay obeys the pauses of keys and schedules, and runs a schedule on request.
                   type: boolean
               plain_tasks:
                   description: PlainTasks is how many plain tasks the server of an Asynq Outbox runs per second. It is 0 unless they take a noticeable share of its slots.
@@ -2301,7 +2311,6 @@ components:
                   description: Session is the number of a lock that ends with the process.
                   type: integer
               shared_rate:
-                  description: SharedRate reports that the relay applies waybill.Flow.SharedRate. Releases up to 0.12.0 ignore it.
                   type: boolean
               short_of_connections:
                   description: ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's MaxConns, or because the server had no connections to spare.
@@ -2964,7 +2973,7 @@ components:
                       $ref: '#/components/schemas/read.SharedRate'
       web.receiverPage:
           type: object
-          required: [at, busiest_keys, cancelled_last_hour, chart, declared, done_in_seconds, done_per_minute, errors, expired_last_hour, failed, in_per_minute, lane, limits, name, pause, problems, ready, receiver, retrying, run_times, running, scheduled, state, times, waiting]
+          required: [at, busiest_keys, cancelled_last_hour, chart, declared, done_in_seconds, done_per_minute, errors, expired_last_hour, failed, in_per_minute, lane, limits, name, owed, pause, problems, ready, receiver, retrying, run_times, running, scheduled, state, times, waiting]
           properties:
               asynq_queue:
                   description: AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
@@ -3039,6 +3048,9 @@ components:
               on_failure:
                   description: its failure event, if the dashboard's program declares one
                   type: string
+              owed:
+                  description: 'unfinished: waiting, scheduled, running or retrying'
+                  type: integer
               pause:
                   anyOf:
                       - $ref: '#/components/schemas/store.Pause'

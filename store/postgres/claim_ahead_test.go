@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -49,6 +50,10 @@ func TestClaimsShareASearch(t *testing.T) {
 			}
 			s := newPlanStore(t, p.pool, receivers...)
 			stopPositionsClock(s) // so that only claims read
+			// As in a relay, a poll has read the receivers' rules before the first claim.
+			if _, err := s.Lanes(t.Context(), []string{waybill.DefaultLane}); err != nil {
+				t.Fatal(err)
+			}
 			request.Relay, request.Receivers, request.Limit, request.Lease = "relay", receivers, limit, time.Minute
 			searches, entries := p.reads(index, func() {
 				for i := range int64(claims) {

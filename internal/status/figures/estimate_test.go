@@ -160,7 +160,7 @@ func (b *backlog) serve(receiver string, succeeded int64) {
 		for _, kind := range []string{"relay", "worker"} {
 			b.must(nil, b.Heartbeat(b.Context(), store.Process{
 				ID: kind, Kind: kind, Lanes: []string{"default"}, Receivers: declared, Slots: 2,
-				Queue: &store.QueueState{Flow: true, Pauses: true, Receivers: declared},
+				Queue: &store.QueueState{Receivers: declared},
 			}))
 		}
 	}
