@@ -228,14 +228,14 @@ func (b *testBundle) keepInUse(customer string) {
 	}
 }
 
-func TestANewRelayTakesOverWhatAnOldOneHasRefused(t *testing.T) {
+func TestAKeyThatAnotherReleaseHasRefusedIsTriedAgain(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		b.set(everyMinute, "acme")
 		b.at("01-01 06:00:01")
 		b.db.Exec(`UPDATE #schedule_key SET error = 'cron expression "…": write the interval with s, m, h or d', try_at = ` +
-			b.db.Time(time.Date(2060, 1, 1, 6, 1, 0, 0, time.UTC)))
+			b.db.Time(time.Date(2060, 1, 1, 6, 0, 3, 0, time.UTC)))
 		b.start()
-		b.after(3*time.Second, "acme 01T06:00")
+		b.after(6*time.Second, "acme 01T06:00")
 		b.contains(b.get("acme"), "Error:}")
 	})
 }
