@@ -174,7 +174,7 @@ lint: ## run gofmt, go vet and staticcheck
 macos: ## check that the code and all its tests compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) vet -tags soak,matrix ./...
 
-compat: ## compare the exported Go API with its baseline
+compat: ## compare the exported Go API with its list
 	@internal/test/compat/api.sh $(ARGS)
 
 old-program: ## add Waybill to a program with old dependencies, and build it

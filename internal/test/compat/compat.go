@@ -1,10 +1,8 @@
-// Package compat checks that programs, scripts and files of earlier releases keep working.
+// Package compat keeps lists of the names that users can depend on, so that every change to them shows in review.
 //
-// Each file in testdata lists what was released, one fact per line. Tests with the prefix
-// TestCompatible read the same facts from the program. Those that need unexported names are in
-// cli and metrics. The script api.sh checks the exported Go API.
-//
-// The branch main counts as released, so an addition fails too, until update.sh has recorded it.
+// Each file in testdata has one fact per line, such as a flag with its default. Tests with the prefix TestCompatible
+// read the same facts from the program, and fail on any difference until update.sh has recorded it. Those that need
+// unexported names are in cli and metrics. The script api.sh does the same for the exported Go API.
 package compat
 
 import (
@@ -38,19 +36,22 @@ func pathOf(t testing.TB, name string) string {
 	return ""
 }
 
-// compare writes nothing while a fact is missing, because it would record the break as an addition.
+// compare returns the differences between the facts and the list at path. With record, it rewrites the list instead.
 func compare(path string, facts []string, record bool) error {
+	facts = slices.Compact(slices.Sorted(slices.Values(facts)))
+	if record {
+		return os.WriteFile(path, []byte(strings.Join(facts, "\n")+"\n"), 0o644)
+	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	released := lines(text)
-	facts = slices.Compact(slices.Sorted(slices.Values(facts)))
-	removed := describe(path, "removed or changed, which breaks users: restore it", released, facts)
-	if record && removed == nil {
-		return os.WriteFile(path, []byte(strings.Join(facts, "\n")+"\n"), 0o644)
-	}
-	return errors.Join(removed, describe(path, "new: record it with internal/test/compat/update.sh", facts, released))
+	const (
+		removed = "removed or changed: if you intend that, tell users what to do in CHANGELOG.md, and run internal/test/compat/update.sh"
+		added   = "new: record it with internal/test/compat/update.sh"
+	)
+	listed := lines(text)
+	return errors.Join(describe(path, removed, listed, facts), describe(path, added, facts, listed))
 }
 
 func lines(text []byte) []string {

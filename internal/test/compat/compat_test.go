@@ -27,10 +27,10 @@ func TestCompare(t *testing.T) {
 		err, file string
 	}{
 		{"b a a", false, "<nil>", released},
-		{"a", false, "restore it\n\tb", released},
+		{"a", false, "CHANGELOG.md, and run internal/test/compat/update.sh\n\tb", released},
 		{"a b c", false, "update.sh\n\tc", released},
 		{"c a b", true, "<nil>", "a\nb\nc\n"},
-		{"a c", true, "restore it\n\tb", released},
+		{"a c", true, "<nil>", "a\nc\n"},
 	} {
 		path := filepath.Join(t.TempDir(), "facts.txt")
 		check(t, os.WriteFile(path, []byte(released), 0o600))

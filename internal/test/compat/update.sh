@@ -1,5 +1,5 @@
 #!/bin/sh
-# Records additions in testdata. It fails if something was removed or changed, and drops nothing.
+# Rewrites the lists in testdata from the code. Read the diff afterwards, because users may depend on a line that is gone.
 set -eu
 cd "$(dirname "$0")/../../.."
 internal/test/compat/api.sh -record

@@ -29,7 +29,7 @@ import (
 )
 
 func main() {
-	record := flag.Bool("record", false, "write the baseline, unless a change is incompatible")
+	record := flag.Bool("record", false, "rewrite the baseline instead of comparing with it")
 	flag.Parse()
 	log.SetFlags(0)
 	if flag.NArg() != 2 {
@@ -44,6 +44,9 @@ func run(folder, baseline string, record bool) error {
 	m, err := load(folder)
 	if err != nil {
 		return err
+	}
+	if record {
+		return m.write(baseline)
 	}
 	files, err := os.ReadDir(baseline)
 	if err != nil {
@@ -64,15 +67,18 @@ func run(folder, baseline string, record bool) error {
 			}
 		}
 	}
-	switch {
-	case len(broken) > 0:
-		return fmt.Errorf("these changes break programs: undo them\n\t%s", strings.Join(broken, "\n\t"))
-	case record:
-		return m.write(baseline)
-	case len(added) > 0:
-		return fmt.Errorf("the API has additions: record them with internal/test/compat/update.sh\n\t%s", strings.Join(added, "\n\t"))
+	return errors.Join(
+		describe("these changes can break programs: if you intend them, tell users what to do in CHANGELOG.md, "+
+			"and run internal/test/compat/update.sh", broken),
+		describe("the API has additions: record them with internal/test/compat/update.sh", added),
+	)
+}
+
+func describe(what string, changes []string) error {
+	if len(changes) == 0 {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("%s\n\t%s", what, strings.Join(changes, "\n\t"))
 }
 
 type module struct {
@@ -122,9 +128,6 @@ func list(folder, format string, args ...string) (map[string]string, error) {
 	return values, nil
 }
 
-// moved updates the paths of internal packages in a baseline. Programs can't import those, so a move doesn't affect them.
-var moved = strings.NewReplacer(`/internal/advice"`, `/internal/planner"`, `/internal/advice/books"`, `/internal/planner/coverage"`)
-
 // changes compares a package with its file in the baseline.
 func (m *module) changes(path string, current *types.Package) []apidiff.Change {
 	file, err := parser.ParseFile(m.files, path, nil, 0)
@@ -134,9 +137,6 @@ func (m *module) changes(path string, current *types.Package) []apidiff.Change {
 	if err != nil {
 		return []apidiff.Change{{Message: err.Error()}}
 	}
-	for _, spec := range file.Imports {
-		spec.Path.Value = moved.Replace(spec.Path.Value)
-	}
 	config := types.Config{Importer: m.importer, IgnoreFuncBodies: true}
 	released, err := config.Check(current.Path(), m.files, []*ast.File{file}, nil)
 	if err != nil { // it uses a type that another package has lost
@@ -145,7 +145,19 @@ func (m *module) changes(path string, current *types.Package) []apidiff.Change {
 	return apidiff.Changes(released, current).Changes
 }
 
+// write replaces the baseline, and deletes the files of packages that no longer exist.
 func (m *module) write(baseline string) error {
+	files, err := os.ReadDir(baseline)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		if m.packages[file.Name()] == nil {
+			if err := os.Remove(filepath.Join(baseline, file.Name())); err != nil {
+				return err
+			}
+		}
+	}
 	for name, pkg := range m.packages {
 		if err := os.WriteFile(filepath.Join(baseline, name), []byte(declarations(pkg)), 0o644); err != nil {
 			return err

@@ -48,11 +48,12 @@ func TestChanges(t *testing.T) {
 				t.Fatal(err)
 			}
 			write("shop.go", strings.Replace(released, test.old, test.new, 1))
-			if got := fmt.Sprint(run(folder, baseline, false)); !strings.Contains(got, test.want) {
-				t.Errorf("the check returns %q, want %q in it", got, test.want)
+			got := fmt.Sprint(run(folder, baseline, false))
+			if !strings.Contains(got, test.want) || strings.Contains(got, "can break programs") != test.breaks {
+				t.Errorf("the check returns %q, want %q in it, and a break: %t", got, test.want, test.breaks)
 			}
-			for _, record := range []bool{true, false} { // recording never hides a break
-				if err := run(folder, baseline, record); (err != nil) != test.breaks {
+			for _, record := range []bool{true, false} { // once a change is recorded, the check passes
+				if err := run(folder, baseline, record); err != nil {
 					t.Errorf("record %t: %v", record, err)
 				}
 			}
