@@ -9,8 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/declare"
+	"github.com/waybill-go/waybill/internal/test/snippets"
 )
 
 // These are the folders of the repository and of the manual.
@@ -48,16 +47,8 @@ var yamlBlock = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```$")
 // All YAML blocks must be valid files for --receivers.
 func TestReceiverFiles(t *testing.T) {
 	t.Parallel()
-	for path, page := range pages(t) {
-		for _, found := range yamlBlock.FindAllStringSubmatch(page, -1) {
-			file := filepath.Join(t.TempDir(), "receivers.yaml")
-			if err := os.WriteFile(file, []byte(found[1]), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if err := declare.Load(waybill.NewRegistry(), file); err != nil {
-				t.Errorf("%s: %v", path, err)
-			}
-		}
+	if err := snippets.Load(t, snippets.Blocks(pages(t), "yaml")); err != nil {
+		t.Error(err)
 	}
 }
 

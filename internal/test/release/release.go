@@ -30,7 +30,7 @@ func Build(t testing.TB, commit, main string, fromCheckout ...string) string {
 // BuildWithTags is like Build, with build tags that can leave out the files that an old commit can't compile.
 func BuildWithTags(t testing.TB, tags, commit, main string, fromCheckout ...string) string {
 	t.Helper()
-	root := strings.TrimSpace(run(t, exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/waybill-go/waybill")))
+	root := Files(t, Checkout)
 	program := filepath.Join(t.TempDir(), filepath.Base(main))
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program) // -w makes linking faster
 	build.Dir = root
@@ -47,10 +47,13 @@ func BuildWithTags(t testing.TB, tags, commit, main string, fromCheckout ...stri
 	return program
 }
 
-// Includes reports whether a commit is the same as another one, or comes after it. The checkout includes all commits.
-func Includes(t testing.TB, commit, other string) bool {
+// Files returns a folder with the files of a commit. Other tests share it, so don't change them.
+func Files(t testing.TB, commit string) string {
 	t.Helper()
-	return commit == Checkout || run(t, exec.Command("git", "rev-list", "-1", other, "^"+commit, "--")) == ""
+	if commit == Checkout {
+		return strings.TrimSpace(run(t, exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/waybill-go/waybill")))
+	}
+	return extract(t, Files(t, Checkout), commit)
 }
 
 // extract returns a folder with the files of a commit. The folder stays in the user's cache, because Go only reuses a
