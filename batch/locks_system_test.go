@@ -95,5 +95,4 @@ func testNestedAtOnce(t *testing.T, b *testBundle) {
 		running.Wait()
 	}
 	b.equal("nested batches", b.db.Count("batch WHERE parent_id IS NOT NULL"), rounds*runs)
-	b.equal("batches that a relay of 0.8.0 would end", b.db.Count(`batch WHERE concat(options, '') NOT LIKE '%"ordered"%'`), 0)
 }

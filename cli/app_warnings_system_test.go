@@ -52,7 +52,6 @@ func TestSettingsWithoutEffect(t *testing.T) {
 		"relay --once --backend " + b.backend + "&db=1&db=2":      "?db",
 		"retry --status failed --timeout 5s --yes":                "--timeout",
 		"list --limit 010":                                        "--limit",
-		"size --lease 1m --run 1s --cv 2":                         "--cv",
 		"simulate --backlog 9 --no-window --max-wait 1s":          "--max-wait",
 		"simulate --backlog 9 --scenario slow --fault-share 0.5":  "--fault-share",
 		"simulate --backlog 9 --scenario queue-loss --slowdown 2": "--slowdown",

@@ -31,10 +31,12 @@ var readingCommands = []string{
 	"cancel --all --dry-run", "replay --receiver pending --since 2020-01-01 --dry-run", "size --live --slots 1 --run 1s",
 }
 
-// The recordings were filled by earlier releases. No store accepts format 1.
-func TestReadingWorksOnEachFormat(t *testing.T) {
+// The recordings were filled by earlier releases. Their rows lack the values that later formats have added.
+func TestReadingWorksOnEachMigratedFormat(t *testing.T) {
 	t.Parallel()
 	recordings, _ := filepath.Glob("../internal/test/upgrade/testdata/format[2-9]/*.sql")
+	later, _ := filepath.Glob("../internal/test/upgrade/testdata/format1[0-9]/*.sql")
+	recordings = append(recordings, later...)
 	if len(recordings) == 0 {
 		t.Fatal("there are no recordings")
 	}
@@ -44,6 +46,7 @@ func TestReadingWorksOnEachFormat(t *testing.T) {
 			bubble.WallClock(t)
 			b := setup(t, "receivers:\n- {key: pending, event: order, exec: ['true']}\n- {key: failed, event: order, exec: ['true']}\n")
 			b.load(path)
+			b.succeeds("migrate")
 			for _, line := range readingCommands {
 				if got := b.run(strings.Fields(line)...); got.status != 0 || strings.Contains(got.out, "is incomplete") {
 					t.Errorf("%s: exit status %d: %s%s", line, got.status, got.out, got.err)
@@ -112,8 +115,7 @@ func (b *testBundle) readAllPages() {
 			dashboard.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil))
 			mayBeMissing := strings.Contains(path, "/batch/") || strings.Contains(path, "/schedule_keys")
 			isMissing := mayBeMissing && answer.Code == http.StatusNotFound
-			needsMigration := strings.Contains(answer.Body.String(), "too old for schedules with keys")
-			if answer.Code != http.StatusOK && !isMissing && !needsMigration {
+			if answer.Code != http.StatusOK && !isMissing {
 				b.t.Errorf("%s: status %d: %.300s", path, answer.Code, answer.Body)
 			}
 		}

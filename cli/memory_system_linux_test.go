@@ -60,7 +60,7 @@ func TestRefusalsUnderMemoryCap(t *testing.T) {
 	}
 	receivers := func(name, text string) string { return "receivers --receivers " + b.file(name, text) }
 	for _, test := range []struct{ args, stdin, want string }{
-		{"fire --file /dev/zero", "x", "is not text"},
+		{"fire --file /dev/zero", "x", "has a NUL byte"},
 		{"fire --file -", "x", "longer than 64 MiB"},
 		{"fire a --payload @-", "x\n", "longer than 64 MiB"},
 		{"simulate --arrivals-from -", "1", "longer than 64 MiB"},

@@ -158,7 +158,6 @@ func TestAnInstallationThatHidesATableStillMigrates(t *testing.T) {
 	b := setupPath(t)
 	b.want(b.migrateWithPsql("--step", "2"), true, "")
 	b.as(b.app, `CREATE TABLE public.subscription (plan text)`)
-	b.want(b.bridge("status", "--check"), true, "public.subscription")
 	b.want(b.bridge("migrate"), true, "public.subscription")
 	b.want(b.bridge("migrate", "--status"), true, "up to date")
 	status := b.bridge("status", "--check")

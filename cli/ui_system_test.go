@@ -54,7 +54,7 @@ func TestDashboardUsesTheCurrentUsers(t *testing.T) {
 	onlyAdmits("bob")
 	replace(t, users, []byte("ann:read"))
 	onlyAdmits("bob")
-	if n := strings.Count(stderr.String(), "line 1"); n != 1 {
+	if n := strings.Count(stderr.String(), "users:1"); n != 1 {
 		t.Errorf("%d warnings of the wrong file, want 1: %s", n, stderr)
 	}
 }
