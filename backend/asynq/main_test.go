@@ -39,7 +39,18 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "16"); err != nil { // the tests mostly wait
 		panic(err)
 	}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(afterDials{m})
+}
+
+// afterDials waits for the dials that go-redis retries in the background, even after Close, until their timeout.
+type afterDials struct{ *testing.M }
+
+func (m afterDials) Run() int {
+	status := m.M.Run()
+	for deadline := time.Now().Add(30 * time.Second); goleak.Find() != nil && time.Now().Before(deadline); {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return status
 }
 
 func TestBackend(t *testing.T) {
