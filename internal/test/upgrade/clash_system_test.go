@@ -11,8 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/ops"
-	"github.com/waybill-go/waybill/store"
 )
 
 // createAppsTable creates a table of the application, with a row that a prune of batches would delete.
@@ -87,13 +85,6 @@ func TestClashWithEveryLaterTable(t *testing.T) {
 		}
 		before := b.definitions()
 		err := b.migrateError()
-		if b.kind != "sqlite" { // it migrates when it is opened
-			st := b.works()
-			_, err := st.Prune(b.Context(), store.PruneRequest{Keep: store.DefaultKeep})
-			b.must(err)
-			_, err = ops.Status(b.Context(), st, nil)
-			b.must(err)
-		}
 		b.equal("definitions", b.definitions(), before)
 		for _, table := range later {
 			b.says(err, table[1], "repeat the migration")
@@ -108,13 +99,14 @@ func TestClashLeavesTheApplicationsSequenceAndPolicies(t *testing.T) {
 	b := setup(t, "postgres").load(6)
 	b.createAppsTable("batch")
 	b.exec("ALTER TABLE new.batch ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
-	role, _ := services.PostgresRole(t, b.source)
-	b.exec("GRANT ALL ON ALL TABLES IN SCHEMA waybill TO " + role)
+	role, url := services.PostgresRole(t, b.source)
+	b.exec("GRANT USAGE ON SCHEMA waybill TO " + role + "; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO " + role)
 	b.says(b.migrateError(), "table batch, sequence batch_id_seq and index batch_pkey exist")
-	report, err := ops.Status(b.Context(), b.open(), nil)
-	b.must(err)
-	if text := fmt.Sprint(report.Problems); strings.Contains(text, "row-level") {
-		t.Error(text)
+	b.options.URL = url
+	err := b.openError()
+	b.says(err, "run `bridge migrate`")
+	if strings.Contains(err.Error(), "row-level") {
+		t.Errorf("the error blames the application's policies: %v", err)
 	}
 	b.equal("next id", b.rows("SELECT nextval('new.batch_id_seq')"), []string{"1"})
 }

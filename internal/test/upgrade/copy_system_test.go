@@ -104,8 +104,8 @@ func TestCopiesOfSQLite(t *testing.T) {
 		"rows into migrated tables": func(from, to *testBundle) {
 			to.migrate()
 			script := "ATTACH '" + from.source + "' AS source;"
-			for _, table := range tables {
-				script += "INSERT INTO new." + table + " SELECT * FROM source.new." + table + ";"
+			for table := range from.columns() {
+				script += "INSERT INTO " + table + " SELECT * FROM source." + table + ";"
 			}
 			to.exec(script + "DETACH source")
 		},
@@ -140,7 +140,8 @@ func TestTruncatedFile(t *testing.T) {
 // A process can run while its database moves.
 func TestLostSequencesAreNotReady(t *testing.T) {
 	onTheWallClock(t, func(b *testBundle) {
-		st := b.load(2).open()
+		b.load(2).migrate()
+		st := b.open()
 		b.exec(map[string]string{
 			"postgres": "ALTER TABLE new.history ALTER id RESTART", "sqlite": "DELETE FROM sqlite_sequence",
 			"mysql": "TRUNCATE new.delivery",

@@ -16,10 +16,7 @@ import (
 // The test continues after testdata/format10/keys.go.
 func TestKeysAndSharedRatesOfFormat10(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
-		want := b.load(10).allRows()
-		b.migrate()
-		b.equal("rows", b.allRows(), want)
-		b.expectNewDefinitions()
+		b.load(10).migrate()
 
 		var fired []string
 		waybill.EveryKey(b.options.Registry, "scan", func(key string, at time.Time) (waybill.Event, error) {

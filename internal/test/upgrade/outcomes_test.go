@@ -12,16 +12,14 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/calls"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
 	"github.com/waybill-go/waybill/internal/feature/sample"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 // The test continues in the minute after the last sample of testdata/format9/outcomes.go.
 func TestOutcomesAndCallsOfFormat9(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
-		want := b.load(9).allRows()
-		b.migrate()
-		b.equal("rows", b.allRows(), want)
-		b.expectNewDefinitions()
+		b.load(9).migrate()
 		st := b.open()
 		setClock(st, recordedAt.Add(2*time.Minute+time.Second))
 		b.expectOutcomes(st)
@@ -100,4 +98,38 @@ func (b *testBundle) expectHalvedCalls() {
 	b.runUntil(st, func() bool { return b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'index'")[0] == "0" })
 	// The running call was in doubt, and has now been lost too, so its events run alone. The others keep their limit.
 	b.equal("events in each call", b.ran, []string{"1", "1", "2"})
+}
+
+// Step 9 adds columns to the tallies and the history, and doesn't fill them in the existing rows.
+func TestRowsFromBeforeFormat9AreReadAndCountedOn(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		b.load(8).migrate()
+		st := b.open()
+		history, err := st.History(b.Context(), store.HistoryFilter{})
+		b.must(err)
+		b.equal("attempts", []string{fmt.Sprint(len(history))}, b.rows("SELECT count(*) FROM new.history"))
+		for _, attempt := range history {
+			b.equal("the expiry and the deferral of "+attempt.Receiver, []any{attempt.Expired, attempt.DeferredAs}, []any{false, store.Deferral("")})
+		}
+
+		at := history[0].EndedAt.Truncate(time.Hour)
+		b.exec("UPDATE new.tally SET minute = " + map[string]string{
+			"postgres": "'" + at.Format(time.RFC3339) + "'", "sqlite": fmt.Sprint(at.UnixMicro()), "mysql": fmt.Sprint(at.UnixMicro()),
+		}[b.kind])
+		setClock(st, at)
+		b.must(st.AddTally(b.Context(), []store.Tally{{Receiver: "succeeded", Minute: at, ExpiredDeliveries: 1, Cancelled: 2}}))
+		hour, err := st.TallyHour(b.Context(), at)
+		b.must(err)
+		var got []int64
+		for _, tally := range hour {
+			got = append(got, tally.Succeeded, tally.ExpiredDeliveries, tally.Cancelled)
+		}
+		b.equal("succeeded, expired and cancelled", got, []int64{1, 1, 2})
+		b.equal("tallies", b.rows("SELECT count(*) FROM new.tally"), []string{"1"})
+
+		report, err := ops.Status(b.Context(), st, nil)
+		b.must(err)
+		_, err = new(ops.Histories).Read(b.Context(), report, "", time.Hour)
+		b.must(err)
+	})
 }

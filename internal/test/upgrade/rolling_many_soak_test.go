@@ -19,10 +19,10 @@ CREATE TABLE open (id int PRIMARY KEY);
 INSERT INTO open VALUES (1);
 CREATE TABLE ledger (order_id bigint, account varchar(100), n `
 
-// Releases record failed calls and outages differently, so each one has to finish what the other has begun. Here one
-// release meets an outage and the other one sees its end, both in an upgrade and in a rollback.
+// Each release has to finish the failed calls and the outages that the other one has recorded. Here one release meets an
+// outage and the other one sees its end, both in an upgrade and in a rollback.
 func TestRollingUpgradeDuringAnOutage(t *testing.T) {
-	released, current := (&testBundle{T: t}).buildBoth("manyshop", lastRelease)
+	released, current := buildBoth(t, "manyshop")
 	for _, kind := range stores.Kinds() {
 		t.Run(kind.Name, func(t *testing.T) {
 			b := setup(t, kind.Name)

@@ -17,11 +17,8 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-const (
-	lastRelease   = "e5e51f8f" // 0.13.0
-	lastOfFormat9 = "96a121b1" // 0.12.0
-	newestFormat  = "10"
-)
+// recordingOfLastRelease has the format of release.Last.
+const recordingOfLastRelease = 10
 
 const millionSQL = `
 WITH events AS (
@@ -34,16 +31,19 @@ CREATE TABLE public.orders (id bigserial PRIMARY KEY, reserved int DEFAULT 0, ma
 CREATE TABLE public.reminders (id text, at timestamptz);
 CREATE TABLE public.open AS SELECT true`
 
-// Programs of commit 95ea729 and of today fire and deliver, before, during and after the migration.
-func TestRollingUpgrade(t *testing.T) {
-	b := setup(t, "postgres").load(2)
-	released, current := b.buildBoth("shop", "95ea729")
+// The last release keeps running while the tables are migrated, with a large backlog and an open transaction. The
+// programs' role doesn't get any grant after the migration, and the last release ends up running alone again.
+func TestRollingUpgradeAndRollbackWithABacklog(t *testing.T) {
+	b := setup(t, "postgres").load(recordingOfLastRelease)
+	released, current := buildBoth(t, "shop")
 	b.exec(millionSQL)
+	role, url := b.userWithTableGrants()
+	b.source = url
 	start := b.shops("asynq")
-	first, second := start(released), start(released)
-	b.stop(start(current))
+	b.exec("GRANT ALL ON orders, orders_id_seq, open TO " + role)
+	older, newer := start(released), start(released)
 
-	report, err := b.db.Begin() // keeps the migration waiting
+	report, err := b.db.Begin() // keeps a step waiting if it needs a lock
 	b.must(err)
 	defer report.Rollback()
 	_, err = report.Exec("SELECT FROM waybill.delivery LIMIT 1")
@@ -56,41 +56,6 @@ func TestRollingUpgrade(t *testing.T) {
 	b.must(<-migrated)
 	t.Logf("migrated %s after the end of the open transaction", time.Since(began))
 
-	b.stop(first)
-	first = start(released) // a rollback
-	b.stop(second)
-	second = start(current)
-	b.stop(first)
-	b.closeShop()
-	b.stop(second)
-	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
-	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
-}
-
-// Programs of the last release are replaced one by one, with a call of Migrate under load and a rollback in between.
-func TestRollingUpgradeOnEachQueue(t *testing.T) {
-	upgradeOnQueues(t, lastRelease, newestFormat, "asynq", "river", "local", "rabbitmq")
-}
-
-func TestRollingUpgradeThatSkipsARelease(t *testing.T) {
-	t.Run("0.12.0", func(t *testing.T) { upgradeOnQueues(t, lastOfFormat9, "9", "asynq") })
-	t.Run("0.11.0", func(t *testing.T) { upgradeOnQueues(t, "79014ad7", "9", "asynq") })
-	t.Run("0.10.0", func(t *testing.T) { upgradeOnQueues(t, "74301cee", "9", "asynq") })
-	t.Run("0.9.0", func(t *testing.T) { upgradeOnQueues(t, "8b2c6d6c", "8", "asynq") })
-	t.Run("0.8.0", func(t *testing.T) { upgradeOnQueues(t, "432d472f", release080, "asynq") })
-}
-
-// The programs' role gets no grant after the migration, and 0.12.0 ends up running alone again.
-func TestRollingUpgradeWithTheGrantsFromBefore(t *testing.T) {
-	b := setup(t, "postgres").load(9)
-	released, current := b.buildBoth("shop", lastOfFormat9)
-	role, url := b.userOfFormat9()
-	b.source = url
-	start := b.shops("asynq")
-	b.exec("GRANT ALL ON orders, orders_id_seq, open TO " + role)
-	older, newer := start(released), start(released)
-	b.equal("the migration has changed the tables", b.migrate(), true)
-	b.awaitOrders(300)
 	for _, program := range []string{current, current, released, released} {
 		b.stop(older)
 		older, newer = newer, start(program)
@@ -98,46 +63,45 @@ func TestRollingUpgradeWithTheGrantsFromBefore(t *testing.T) {
 	b.closeShop()
 	b.stop(older)
 	b.stop(newer)
-	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
+	b.expectEachOrderOnce()
+	b.equal("backlog", b.rows("SELECT count(*) FROM new.delivery WHERE receiver = 'backlog'"), []string{"1000000"})
 }
 
-// The shop starts to use schedules with keys and a shared rate, goes back to 0.12.0 until those keys are overdue,
-// and returns. Its role only has the grants from before the migration.
-func TestRollingUpgradeAndRollbackWithTheFeaturesOfFormat10(t *testing.T) {
-	const main = "internal/test/upgrade/testdata/shop"
-	b := setup(t, "postgres").load(9)
-	released, current := b.buildBoth("shop", lastOfFormat9)
-	withFeatures := release.BuildWithTags(b, "features", release.Checkout, main)
-	role, url := b.userOfFormat9()
-	b.source = url
-	start := b.shops("asynq")
-	b.exec("GRANT ALL ON orders, orders_id_seq, open, reminders TO " + role)
-	older, newer := start(released), start(released)
-	deploy := func(program string) {
-		for range 2 {
+// Programs of the last release are replaced one by one, with a rollback in between.
+func TestRollingUpgradeOnEachQueue(t *testing.T) {
+	released, current := buildBoth(t, "shop")
+	for _, queue := range []string{"asynq", "river", "local", "rabbitmq"} {
+		t.Run(queue, func(t *testing.T) {
+			b := setup(t, "postgres").load(recordingOfLastRelease)
+			backend, awaitMessages := queue, func() {}
+			if queue == "rabbitmq" {
+				backend = services.RabbitMQ(t)
+				awaitMessages = b.consumeOrders(backend)
+			}
+			start := b.shops(backend)
+			older, newer := start(released), start(released)
+			b.migrate()
+			for _, program := range []string{current, released, current, current} {
+				b.stop(older)
+				older, newer = newer, start(program)
+			}
+			b.closeShop()
+			awaitMessages()
 			b.stop(older)
-			older, newer = newer, start(program)
-		}
+			b.stop(newer)
+			b.expectEachOrderOnce()
+		})
 	}
-	b.migrate()
-	deploy(current)
-	deploy(withFeatures)
-	deploy(released)
-	time.Sleep(time.Minute)
-	b.awaitOrders(300)
-	deploy(withFeatures)
-	b.closeShopWithFeatures(older, newer)
 }
 
 // Both releases fire the same keys and spend the same shared rate, side by side and alone. Keys are due once a minute, so
 // the fleet stays mixed for that long during the upgrade.
 func TestRollingUpgradeAndRollbackWithKeysAndASharedRate(t *testing.T) {
-	const main = "internal/test/upgrade/testdata/shop"
-	b := setup(t, "postgres").load(newestFormat)
-	released := release.BuildWithTags(b, "features", lastRelease, main, main)
-	current := release.BuildWithTags(b, "features", release.Checkout, main)
-	start := b.shops("asynq")
+	b := setup(t, "postgres").load(recordingOfLastRelease)
+	released, current := buildBoth(t, "shop")
+	start := b.shops("asynq", "features")
 	older, newer := start(released), start(released)
+	b.migrate()
 	for i, program := range []string{current, current, released, released} {
 		b.stop(older)
 		older, newer = newer, start(program)
@@ -145,10 +109,6 @@ func TestRollingUpgradeAndRollbackWithKeysAndASharedRate(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 	}
-	b.closeShopWithFeatures(older, newer)
-}
-
-func (b *testBundle) closeShopWithFeatures(older, newer *process.Process) {
 	b.closeShop()
 	time.Sleep(time.Minute)
 	const remindersSQL = "SELECT count(*) FROM new.schedule_key WHERE schedule = 'reminder'"
@@ -159,43 +119,25 @@ func (b *testBundle) closeShopWithFeatures(older, newer *process.Process) {
 	b.equal("some orders had a schedule", b.orders("has_schedule") > 0, true)
 	b.equal("orders without a reminder", b.orders("has_schedule AND id::text NOT IN (SELECT id FROM reminders)"), 0)
 	b.equal("repeated reminders", b.rows("SELECT count(*) - count(DISTINCT (id, at)) FROM reminders"), []string{"0"})
-	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
+	b.expectEachOrderOnce()
 }
 
-func upgradeOnQueues(t *testing.T, commit, recorded string, queues ...string) {
-	released, current := setup(t, "postgres").buildBoth("shop", commit)
-	for _, queue := range queues {
-		t.Run(queue, func(t *testing.T) {
-			b := setup(t, "postgres").load(recorded)
-			backend, awaitMessages := queue, func() {}
-			if queue == "rabbitmq" {
-				backend = services.RabbitMQ(t)
-				awaitMessages = b.consumeOrders(backend)
-			}
-			start := b.shops(backend)
-			older, newer := start(released), start(released)
-			for i, program := range []string{current, released, current, current} {
-				if i == 1 {
-					b.equal("the migration has changed the tables", b.migrate(), recorded != newestFormat)
-				}
-				b.stop(older)
-				older, newer = newer, start(program)
-			}
-			b.closeShop()
-			awaitMessages()
-			b.stop(older)
-			b.stop(newer)
-			b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1"), 0)
-		})
-	}
+// expectEachOrderOnce checks the runs of the receiver, which reserves the stock, and of the Asynq task, which sends the mail.
+func (b *testBundle) expectEachOrderOnce() {
+	b.Helper()
+	lost, repeated := b.orders("reserved = 0 OR mailed = 0"), b.orders("reserved > 1 OR mailed > 1")
+	b.Logf("orders|reservations|mails: %s, %d lost, %d repeated",
+		b.rows("SELECT count(*), sum(reserved), sum(mailed) FROM orders")[0], lost, repeated)
+	b.equal("orders without a run", lost, 0)
+	b.equal("orders with a second run", repeated, 0)
 }
 
 // shops returns a function that starts a shop, and waits until it has had work.
-func (b *testBundle) shops(backend string) (start func(program string) *process.Process) {
+func (b *testBundle) shops(args ...string) (start func(program string) *process.Process) {
 	b.exec(ordersSQL)
 	redis := services.OwnRedis(b)
 	return func(program string) *process.Process {
-		p, err := process.Start(exec.Command(program, b.source, redis.URL, "shop", backend))
+		p, err := process.Start(exec.Command(program, append([]string{b.source, redis.URL, "shop"}, args...)...))
 		b.must(err)
 		b.Cleanup(func() {
 			p.Kill()
@@ -212,7 +154,6 @@ func (b *testBundle) closeShop() {
 	b.awaitOrders(300)
 	b.exec("DELETE FROM open")
 	poll.Until(b, "all orders are delivered", func() bool { return b.orders("reserved = 0 OR mailed = 0") == 0 })
-	b.Logf("%d orders", b.orders("true"))
 }
 
 // consumeOrders declares the queue of the RabbitMQ Outbox. await waits until each order has arrived there.
@@ -238,11 +179,10 @@ func (b *testBundle) consumeOrders(url string) (await func()) {
 	}
 }
 
-// buildBoth builds a program of testdata with a commit, and with the code of today. It needs the history
-// of the repository.
-func (b *testBundle) buildBoth(program, commit string) (released, current string) {
+// buildBoth builds a program of testdata with the last release, and with today's code.
+func buildBoth(t *testing.T, program string) (released, current string) {
 	main := "internal/test/upgrade/testdata/" + program
-	return release.Build(b, commit, main, main), release.Build(b, release.Checkout, main)
+	return release.Build(t, release.Last, main, main), release.Build(t, release.Checkout, main)
 }
 
 func (b *testBundle) orders(condition string) int {

@@ -21,12 +21,7 @@ INSERT INTO open VALUES (1)`
 // Released programs are replaced one by one, with a rollback in between. They share their lane with an ordered
 // receiver and a subscriber, which only today's programs declare. The first of those migrates under load.
 func TestRollingUpgradeOfMySQLAndSQLite(t *testing.T) {
-	t.Run("last release", func(t *testing.T) { upgradeMySQLAndSQLite(t, lastRelease) })
-	t.Run("0.9.0", func(t *testing.T) { upgradeMySQLAndSQLite(t, "8b2c6d6c") })
-}
-
-func upgradeMySQLAndSQLite(t *testing.T, commit string) {
-	released, current := (&testBundle{T: t}).buildBoth("sqlshop", commit)
+	released, current := buildBoth(t, "sqlshop")
 	t.Run("mysql", func(t *testing.T) {
 		b := setup(t, "mysql")
 		b.exec(sqlShopTables)
@@ -56,11 +51,12 @@ func (b *testBundle) replaceShops(source, released, current string) {
 	}
 	b.closeShop()
 	b.stop(newer) // its worker delays each entry that it gets, so the ledger has a backlog
-	poll.Until(b, "nothing is owed", func() bool { return b.rows("SELECT count(*) FROM new.delivery")[0] == "0" })
+	poll.Until(b, "all deliveries have finished", func() bool { return b.rows("SELECT count(*) FROM new.delivery")[0] == "0" })
 	b.stop(older)
 
 	b.equal("a migration was left to do", b.migrate(), false)
-	b.equal("orders with a second run", b.orders("reserved > 1 OR mailed > 1 OR audited > 1"), 0)
+	b.expectEachOrderOnce()
+	b.equal("orders that the subscriber has got twice", b.orders("audited > 1"), 0)
 	b.equal("orders of today's programs that the subscriber has missed", b.orders("has_features AND audited = 0"), 0)
 	b.equal("orders of today's programs without one entry",
 		b.orders("has_features AND (SELECT count(*) FROM ledger WHERE order_id = orders.id) <> 1"), 0)

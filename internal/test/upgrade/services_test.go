@@ -41,7 +41,6 @@ func TestServicesOfCommit2994695(t *testing.T) {
 	onOlderStores(t, func(b *testBundle) {
 		ctx, ann := b.Context(), ops.Action{By: "ann", Reason: "upgraded"}
 		b.load("5-2994695").migrate()
-		b.expectNewDefinitions()
 		p := b.serviceProgram()
 
 		p.start(90 * time.Minute)

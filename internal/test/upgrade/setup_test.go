@@ -1,11 +1,11 @@
 //go:build system || soak
 
-// Package upgrade_test migrates, copies and restores stores that earlier releases have filled.
-// testdata/record.sh has recorded them.
+// Package upgrade_test checks that stored data survives an upgrade, and that today's code runs beside the last release.
+// It migrates, copies and restores stores that testdata/record.sh has recorded with earlier releases, and it replaces
+// the processes of the last release one by one under load.
 package upgrade_test
 
 import (
-	stdcmp "cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -76,17 +76,25 @@ func setup(t *testing.T, kind string) *testBundle {
 // olderStores have existed since the first release. MySQL came after 0.7.0, and began with format 2.
 var olderStores = []string{"postgres", "sqlite"}
 
-// onEachStore runs MySQL on the wall clock, because the connections of package wire cannot follow the simulated clock.
 func onEachStore(t *testing.T, test func(b *testBundle)) {
 	onOlderStores(t, test)
-	runOn(t, "mysql", test)
+	onStore(t, "mysql", test)
 }
 
 func onOlderStores(t *testing.T, test func(b *testBundle)) {
 	t.Parallel()
 	for _, kind := range olderStores {
-		bubble.Run(t, kind, func(t *testing.T) { test(setup(t, kind)) })
+		onStore(t, kind, test)
 	}
+}
+
+// onStore runs MySQL on the wall clock, because the connections of package wire cannot follow the simulated clock.
+func onStore(t *testing.T, kind string, test func(b *testBundle)) {
+	if kind == "mysql" {
+		runOn(t, kind, test)
+		return
+	}
+	bubble.Run(t, kind, func(t *testing.T) { test(setup(t, kind)) })
 }
 
 // registry declares the receivers of the recordings. Each is named after the state of its delivery.
@@ -157,59 +165,6 @@ func (b *testBundle) load(format any) *testBundle {
 	return b
 }
 
-// rows returns the sorted rows of a query that has some.
-func (b *testBundle) rows(text string) (found []string) {
-	b.Helper()
-	rows, err := b.db.Query(b.sql(text))
-	b.must(err)
-	defer rows.Close()
-	columns, _ := rows.Columns()
-	for rows.Next() {
-		values, into := make([]sql.NullString, len(columns)), []any{}
-		for i := range values {
-			into = append(into, &values[i])
-		}
-		b.must(rows.Scan(into...))
-		var texts []string
-		for _, value := range values {
-			if !value.Valid {
-				value.String = "NULL"
-			}
-			texts = append(texts, value.String)
-		}
-		found = append(found, strings.Join(texts, "|"))
-	}
-	b.must(rows.Err())
-	if found == nil {
-		b.Fatalf("no rows: %s", text)
-	}
-	slices.Sort(found)
-	return found
-}
-
-var tables = []string{"event", "delivery", "history", "tally", "process", "pause"}
-
-// oldColumns has the columns of format 2 in the tables that have more now.
-var oldColumns = map[string]string{
-	"event": eventColumns + ", uid, suppressed, keep_seconds",
-	"delivery": "id, " + deliveryColumns + ", status, available_at, deferred_at, lease_expires_at, enqueued_at, " +
-		"taken_at, last_error, unique_key_1, unique_key_2",
-	"history": "id, delivery_id, " + deliveryColumns + ", outcome, enqueued_at, taken_at, ended_at, answer, error, " +
-		"unique_key_1, unique_key_2, retried_at",
-	"tally": "minute, receiver, succeeded, failed, retried, expired, owed, bytes",
-}
-
-func (b *testBundle) allRows() (all [][]string) {
-	for _, table := range tables {
-		columns := stdcmp.Or(oldColumns[table], "*")
-		if b.kind == "mysql" {
-			columns = strings.Replace(columns, "target_digest", "session_id", 1)
-		}
-		all = append(all, b.rows("SELECT "+columns+" FROM new."+table))
-	}
-	return all
-}
-
 func (b *testBundle) migrate() (changed bool) {
 	b.Helper()
 	changed, err := wire.Migrate(b.Context(), b.options)
@@ -234,6 +189,15 @@ func (b *testBundle) open() store.Store {
 	b.must(err)
 	b.Cleanup(closeStore)
 	return st
+}
+
+// expectRepair expects a store to refuse the tables, and one migration to put that right.
+func (b *testBundle) expectRepair(missing string) {
+	b.Helper()
+	if b.kind != "sqlite" { // it migrates when it is opened
+		b.says(b.openError(), "run `bridge migrate`")
+	}
+	b.equal("changes without "+missing, []bool{b.migrate(), b.migrate()}, []bool{true, false})
 }
 
 func (b *testBundle) openError() error {
@@ -284,16 +248,18 @@ func (b *testBundle) works() store.Store {
 	b.Helper()
 	st := b.open()
 	afterTheRecording(st)
+	recorded, err := st.Deliveries(b.Context(), store.Filter{}) // the newest comes first
+	b.must(err)
 	if ids, err := st.FireAll(b.Context(), waybill.Envelope{Event: newEvent, DedupeKey: "order-1"}); !errors.Is(err, waybill.ErrDuplicate) {
 		b.Errorf("with a recorded dedupe key: %v, %v", ids, err)
 	}
-	_, err := st.FireAll(b.Context(), newEvent)
+	_, err = st.FireAll(b.Context(), newEvent)
 	b.must(err)
 	b.deliver(st, "new 1", "pending 1", "queued 1", "running 1", "released 1", "retrying 2", "deferred 1", "targetsMüller 1", "targetso'neil 1")
-	all, err := st.Deliveries(b.Context(), store.Filter{})
+	added, err := st.Deliveries(b.Context(), store.Filter{Receiver: "new"})
 	b.must(err)
-	if all[0].Receiver != "new" || all[0].ID == all[1].ID {
-		b.Errorf("the new delivery has no new id: %+v", all[:2])
+	if len(added) != 1 || added[0].ID <= recorded[0].ID {
+		b.Errorf("want one new delivery with an id above %d, got %+v", recorded[0].ID, added)
 	}
 	return st
 }

@@ -1,5 +1,5 @@
-// Ledger fires ordered entries and delivers them to a URL, until it gets SIGTERM. It compiles with every
-// release that has order.
+// Ledger fires ordered entries and delivers them to a URL, until it gets SIGTERM. It has to compile with the last
+// release too.
 //
 //	ledger NAME DATABASE_URL REDIS_URL DESTINATION_URL
 package main

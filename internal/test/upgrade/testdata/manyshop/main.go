@@ -1,5 +1,5 @@
-// Manyshop is a shop that uses OnMany, Snooze and Unavailable, on any store. It compiles with every release since 0.10.0,
-// and prints the time of its slowest Fire when it gets SIGTERM.
+// Manyshop is a shop that uses OnMany, Snooze and Unavailable, on any store. It has to compile with the last release
+// too, and prints the time of its slowest Fire when it gets SIGTERM.
 //
 //	manyshop POSTGRES_URL|MYSQL_DSN|sqlite:PATH REDIS_URL
 //

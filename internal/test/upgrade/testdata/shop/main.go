@@ -1,10 +1,10 @@
-// Shop places orders and delivers them, until it gets SIGTERM. It compiles with every release
-// since format 2. At the end it prints the time of its slowest Fire.
+// Shop places orders and delivers them, until it gets SIGTERM. It has to compile with the last release
+// too. At the end it prints the time of its slowest Fire.
 //
-//	shop DATABASE_URL REDIS_URL QUEUE BACKEND
+//	shop DATABASE_URL REDIS_URL QUEUE BACKEND [features]
 //
 // BACKEND is that of the lane: asynq, river, local or the URL of RabbitMQ. With RabbitMQ, the shop also
-// publishes each order through that Outbox.
+// publishes each order through that Outbox. With features, it also uses schedules with keys and a shared rate.
 package main
 
 import (
@@ -36,12 +36,7 @@ import (
 
 type placed struct{ ID int64 }
 
-// features.go replaces these.
-var (
-	stockOptions waybill.Options
-	addFeatures  = func(*waybill.Registry, *postgres.Store) {}
-	addToOrder   = func(context.Context, *postgres.Store, pgx.Tx, int64) {}
-)
+var hasFeatures = len(os.Args) > 5
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -62,9 +57,11 @@ func main() {
 	waybill.OnTx(reg, "stock", func(ctx context.Context, tx pgx.Tx, event placed) error {
 		_, err := tx.Exec(ctx, "UPDATE orders SET reserved = reserved + 1 WHERE id = $1", event.ID)
 		return err
-	}, stockOptions)
+	}, stockOptions())
 	st := must(postgres.Open(ctx, pool, reg))
-	addFeatures(reg, st)
+	if hasFeatures {
+		declareReminders(reg, st)
+	}
 
 	redis, config := must(asynq.ParseRedisURI(os.Args[2])), asynq.Config{Concurrency: 4, Queues: map[string]int{os.Args[3]: 1}}
 	outbox, server := must(waybillasynq.NewOutbox(st, redis, config)), asynq.NewServer(redis, config)
@@ -114,7 +111,9 @@ func place(
 ) (took time.Duration) {
 	tx := must(pool.Begin(ctx))
 	for _, id := range must(pgx.CollectRows(must(tx.Query(ctx, "INSERT INTO orders SELECT FROM open RETURNING id")), pgx.RowTo[int64])) {
-		addToOrder(ctx, st, tx, id)
+		if hasFeatures {
+			scheduleReminder(ctx, st, tx, id)
+		}
 		began := time.Now()
 		must(st.Fire(ctx, tx, placed{id}))
 		took = time.Since(began)

@@ -1,4 +1,4 @@
-// Sqlshop is the shop on MySQL or SQLite. It compiles with every release since 0.8.0, and migrates when it starts.
+// Sqlshop is the shop on MySQL or SQLite. It has to compile with the last release too, and migrates when it starts.
 //
 //	sqlshop DSN|sqlite:PATH REDIS_URL [features]
 //
