@@ -1,7 +1,7 @@
 // Package launch checks, builds and runs the relays of a process. Package bridge, the commands and both
 // outboxes describe their lanes in a Process, and then take these steps:
 //
-//  1. Check refuses to start a command. A library calls AwaitGrants, because it must not end its program.
+//  1. Check refuses to start a command. A library calls AwaitSetup, because it must not end its program.
 //  2. NewRelays builds one relay for each lane.
 //  3. Relays.Run runs them, together with the worker of the process.
 package launch

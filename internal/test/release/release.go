@@ -24,19 +24,10 @@ const Checkout = "checkout"
 // The commit's go.mod chooses the dependencies, unless GOFLAGS has a -modfile with an absolute path.
 func Build(t testing.TB, commit, main string, fromCheckout ...string) string {
 	t.Helper()
-	return BuildWithTags(t, "", commit, main, fromCheckout...)
-}
-
-// BuildWithTags is like Build, with build tags that can leave out the files that an old commit can't compile.
-func BuildWithTags(t testing.TB, tags, commit, main string, fromCheckout ...string) string {
-	t.Helper()
 	root := Files(t, Checkout)
 	program := filepath.Join(t.TempDir(), filepath.Base(main))
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", program) // -w makes linking faster
 	build.Dir = root
-	if tags != "" {
-		build.Args = append(build.Args, "-tags", tags)
-	}
 	if commit != Checkout {
 		build.Dir = extract(t, root, commit)
 		build.Env = append(build.Environ(), "GOWORK=off")

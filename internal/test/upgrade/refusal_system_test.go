@@ -215,6 +215,10 @@ func TestRelaysAndWorkersWaitForTheMigration(t *testing.T) {
 					}
 				}
 			}
+			for _, name := range []string{"bridge", "Asynq's Outbox", "RabbitMQ's Outbox"} { // these haven't started anything
+				b.equal(name+" waits", len(logs[name].Lines("until the tables are migrated")), 1)
+				b.equal("errors of "+name, len(logs[name].Lines("error=")), 1)
+			}
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.equal("runs", b.ran, []string(nil))
