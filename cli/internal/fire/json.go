@@ -209,6 +209,8 @@ func jsonAdvice(before, rest []byte, cause string) string {
 		return `in text, write a line break as \n, a tab as \t and a backslash as \\`
 	case (letter == '}' || letter == ']') && bytes.HasSuffix(bytes.TrimSpace(before), []byte(",")):
 		return "remove the comma before it"
+	case letter == '\ufeff':
+		return "remove the byte order mark, which only the beginning of a file may have"
 	case letter == '#' || letter == '/':
 		return "JSON has no comments, and text needs double quotes"
 	case bytes.HasPrefix(rest, []byte("NaN")) || bytes.HasPrefix(rest, []byte("Infinity")): // Python writes them

@@ -52,6 +52,7 @@ func TestPlaceOfAMistakeInAPayload(t *testing.T) {
 	for payload, want := range map[string]string{
 		`x`:           "'x' at column 1",
 		`{“id”: 1}`:   "'“' at column 2",
+		"\ufeff{}":    "remove the byte order mark",
 		"[\n1,\n]":    "']' at line 3, column 1: remove the comma",
 		`[-Infinity]`: "no NaN or Infinity",
 		`"C:\Users"`:  `a backslash as \\`,

@@ -45,12 +45,11 @@ func overdueBatches(s *read.State) []Finding {
 	if others := len(overdue) - 1; others > 0 {
 		text += "; at least " + words.Count(others, "other batch is", "other batches are") + " overdue too"
 	}
-	relay := "supports batches"
+	relay := "has permission to read the batch tables"
 	if len(first.Ordered) > 0 {
-		relay += ", declares " + phrase.List(first.Ordered) + ","
+		relay = "declares " + phrase.List(first.Ordered) + " and " + relay
 	}
-	cause := "Either a transaction that adds members is still open, or there is no running relay that " + relay +
-		" and has permission to read the batch tables."
+	cause := "Either a transaction that adds members is still open, or there is no running relay that " + relay + "."
 	if first.Error != "" {
 		cause = phrase.Brief(first.Error)
 	}

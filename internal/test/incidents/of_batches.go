@@ -37,7 +37,7 @@ var _ = register([]Incident{{
 	},
 	Advice: []Advice{{Command: "cancel --status failed --batch 1"}, {Command: "retry --batch 1", Delivers: 2}},
 }, {
-	Kind: problem.BatchOverdue, Cause: "old relays", setups: ordinary,
+	Kind: problem.BatchOverdue, Cause: "no relay ends it", setups: ordinary,
 	begin:  (*Shop).startBatch,
 	repair: endBatches,
 	Advice: []Advice{{Command: "batches --open", Shows: "but it is still open"}},
