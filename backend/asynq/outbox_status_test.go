@@ -109,7 +109,7 @@ func TestAnotherProgramReadsTheSameQueue(t *testing.T) {
 			problems = b.problems()
 			return strings.Contains(problems, "Outbox.Handler")
 		})
-		for _, want := range []string{fmt.Sprintf("relays cannot use queue %s: ", b.queue), "another program, give it its own queue"} {
+		for _, want := range []string{fmt.Sprintf("relays cannot use queue %s: ", b.queue), "give it its own queue if it is another program"} {
 			if !strings.Contains(problems, want) {
 				t.Errorf("the status lacks %q:\n%s", want, problems)
 			}
