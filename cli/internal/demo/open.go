@@ -21,7 +21,6 @@ import (
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/engine/ability"
-	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
@@ -72,7 +71,7 @@ func (d *demo) openStore(ctx context.Context, reg *waybill.Registry, keep time.D
 	d.store = st
 	d.onExit(func(context.Context) error { closeStore(); return nil })
 	// This cannot use inTx, because MySQL commits the transaction at CREATE TABLE.
-	tables, table := port.Of(st).Tables(), "waybill_reservation"
+	tables, table := st.Tables(), "waybill_reservation"
 	if wire.IsPostgres(d.Store) {
 		table = "waybill.reservation"
 	}
