@@ -23,8 +23,8 @@ type leasedRow struct {
 	extended []time.Duration // when Extend was called
 }
 
-func (r *leasedRow) Take(_ context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
-	return []*waybill.Delivery{{ID: messages[0].DeliveryID, ClaimedBy: worker, ClaimedAt: noon, Lease: r.lease}}, nil
+func (r *leasedRow) Take(_ context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
+	return []*waybill.Delivery{{ID: request.Messages[0].DeliveryID, ClaimedBy: request.Worker, ClaimedAt: noon, Lease: r.lease}}, nil
 }
 
 func (r *leasedRow) Extend(ctx context.Context, claim waybill.Message, lease time.Duration) (bool, error) {
@@ -40,7 +40,7 @@ func (r *leasedRow) Extend(ctx context.Context, claim waybill.Message, lease tim
 func (r *leasedRow) take(t *testing.T) *waybill.Lease {
 	t.Helper()
 	r.start = time.Now()
-	taken, err := waybill.Take(t.Context(), r, "worker", []waybill.Message{claimed(1)})
+	taken, err := waybill.Take(t.Context(), r, waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{claimed(1)}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -32,9 +32,9 @@ func (s distantStore) Claim(ctx context.Context, request store.ClaimRequest) ([]
 	return s.Store.Claim(ctx, request)
 }
 
-func (s distantStore) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+func (s distantStore) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
 	time.Sleep(distance)
-	return s.Store.Take(ctx, worker, messages)
+	return s.Store.Take(ctx, request)
 }
 
 func (s distantStore) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {

@@ -44,7 +44,7 @@ func setupTasks(t *testing.T, queue, secondID string) *testBundle {
 	rows, err := st.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{key}, Limit: 2, Lease: time.Hour})
 	must(err)
 	for _, row := range rows {
-		taken, err := st.Take(t.Context(), "worker", []waybill.Message{row.Message})
+		taken, err := st.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{row.Message}})
 		must(err)
 		_, err = st.Ack(t.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Failed, Error: "no answer"}})
 		must(err)
@@ -181,7 +181,7 @@ func TestTextsHideTheKeyOfAQueue(t *testing.T) {
 		if err != nil || len(rows) != 1 {
 			t.Fatal(rows, err)
 		}
-		taken, err := st.Take(t.Context(), "worker", []waybill.Message{rows[0].Message})
+		taken, err := st.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{rows[0].Message}})
 		if err != nil || len(taken) != 1 {
 			t.Fatal(taken, err)
 		}

@@ -32,7 +32,7 @@ func TestCommandsSayWhatHappensToARun(t *testing.T) {
 			check(st.FireAll(ctx, event, waybill.Envelope{Event: event, DedupeKey: "reminder-7"}))
 			claimed, err := st.Claim(ctx, store.ClaimRequest{Relay: "r", Receivers: []string{"a"}, Limit: 1, Lease: time.Minute})
 			check(nil, err)
-			check(st.Take(ctx, "host:1:aa", []waybill.Message{claimed[0].Message}))
+			check(st.Take(ctx, waybill.TakeRequest{Worker: "host:1:aa", Messages: []waybill.Message{claimed[0].Message}}))
 			check(nil, st.Heartbeat(ctx, store.Process{ID: "host:1:aa", Kind: "worker", Slots: 1}))
 			if worker != "running" {
 				time.Sleep(time.Minute)

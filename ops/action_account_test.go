@@ -37,7 +37,7 @@ func (s *workedStore) work() {
 				s.queued = append(s.queued, row.Message)
 			}
 		case step == 1 && len(s.queued) > 0:
-			taken, err := s.Store.Take(ctx, "worker", s.queued)
+			taken, err := s.Store.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: s.queued})
 			s.b.must(err)
 			s.queued = nil
 			for _, d := range taken {

@@ -27,7 +27,7 @@ func TestRetryEndsIsolation(t *testing.T) {
 		db.Exec(`UPDATE #delivery SET starts = 3`)
 		rows, err := st.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{"video"}, Limit: 3, Lease: time.Hour})
 		check(nil, err)
-		check(st.Take(ctx, "worker", []waybill.Message{rows[0].Message}))
+		check(st.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{rows[0].Message}}))
 		check(st.Release(ctx, []waybill.Message{rows[1].Message}, time.Hour))
 
 		for _, c := range []struct {

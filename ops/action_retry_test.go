@@ -118,7 +118,7 @@ func TestCancel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.Take(t.Context(), "worker", []waybill.Message{claimed[0].Message}); err != nil {
+		if _, err := b.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{claimed[0].Message}}); err != nil {
 			t.Fatal(err)
 		}
 		filter := store.Filter{Receiver: "crm"}
@@ -226,7 +226,7 @@ func TestCancelReachesARowThatAWorkerReleasesDuringIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		taken, err := b.Take(t.Context(), "worker", []waybill.Message{claimed[0].Message})
+		taken, err := b.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{claimed[0].Message}})
 		if err != nil {
 			t.Fatal(err)
 		}

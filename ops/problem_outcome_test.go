@@ -47,7 +47,7 @@ func take(t *testing.T, st store.Store, worker string) {
 	for _, row := range claimed {
 		messages = append(messages, row.Message)
 	}
-	_, takeErr := st.Take(t.Context(), worker, messages)
+	_, takeErr := st.Take(t.Context(), waybill.TakeRequest{Worker: worker, Messages: messages})
 	beatErr := st.Heartbeat(t.Context(), store.Process{
 		ID: worker, Kind: "worker", Lanes: []string{"crm-lane"}, Receivers: []string{"crm"}, Slots: 10, Running: len(messages),
 	})

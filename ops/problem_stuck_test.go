@@ -222,7 +222,7 @@ func (s *site) fire(version int) {
 func (s *site) takeAndVanish() {
 	claimed, err := s.store.Claim(s.t.Context(), store.ClaimRequest{Relay: "killed", Receivers: []string{"crm"}, Limit: 1, Lease: time.Minute})
 	s.must(nil, err)
-	s.must(s.store.Take(s.t.Context(), "killed", []waybill.Message{claimed[0].Message}))
+	s.must(s.store.Take(s.t.Context(), waybill.TakeRequest{Worker: "killed", Messages: []waybill.Message{claimed[0].Message}}))
 }
 
 func (s *site) start() (stop func()) {

@@ -97,7 +97,7 @@ func endDue(t *testing.T, st store.Store, receiver string, ack store.Ack) (ids [
 	for _, row := range claimed {
 		messages, ids = append(messages, row.Message), append(ids, row.DeliveryID)
 	}
-	taken, err := st.Take(ctx, "worker", messages)
+	taken, err := st.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: messages})
 	if err != nil || len(taken) != len(messages) {
 		t.Fatalf("took %d of %d rows, %v", len(taken), len(messages), err)
 	}

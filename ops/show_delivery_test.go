@@ -45,7 +45,7 @@ func (b *testBundle) claim() waybill.Message {
 // run makes the oldest delivery to crm running.
 func (b *testBundle) run() waybill.Message {
 	b.Helper()
-	taken, err := b.Take(b.Context(), "worker-1:5e0c", []waybill.Message{b.claim()})
+	taken, err := b.Take(b.Context(), waybill.TakeRequest{Worker: "worker-1:5e0c", Messages: []waybill.Message{b.claim()}})
 	if err != nil || len(taken) != 1 {
 		b.Fatalf("took %d rows, %v", len(taken), err)
 	}
@@ -121,7 +121,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 			if err != nil || len(claimed) != 1 {
 				b.Fatalf("claimed %d rows, %v", len(claimed), err)
 			}
-			taken, err := b.Take(b.Context(), "worker-1:5e0c", []waybill.Message{claimed[0].Message})
+			taken, err := b.Take(b.Context(), waybill.TakeRequest{Worker: "worker-1:5e0c", Messages: []waybill.Message{claimed[0].Message}})
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -237,7 +237,7 @@ func TestEvent(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupActions(t)
 		cause := b.fire(1)[0]
-		taken, err := b.Take(t.Context(), "worker", []waybill.Message{b.claim()})
+		taken, err := b.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{b.claim()}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,7 +47,7 @@ func TestAnyLossIsRepairedWithin15Seconds(t *testing.T) {
 						case "long run":
 							config.Backend = b.queue
 							b.fire("b", 1)
-							if _, err := b.store.Take(b.Context(), "busy", b.claim(1)); err != nil {
+							if _, err := b.store.Take(b.Context(), waybill.TakeRequest{Worker: "busy", Messages: b.claim(1)}); err != nil {
 								b.Fatal(err)
 							}
 						}

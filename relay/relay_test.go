@@ -171,7 +171,7 @@ func TestRowThatLostTooManyRunsFails(t *testing.T) {
 		for range 3 {
 			b.once(r, 0, 1)
 			message, _ := b.queue.next(b.Context())
-			if taken, err := waybill.Take(b.Context(), b.store, "crashes", []waybill.Message{message}); err != nil || taken[0].Refusal != "" {
+			if taken, err := waybill.Take(b.Context(), b.store, waybill.TakeRequest{Worker: "crashes", Messages: []waybill.Message{message}}); err != nil || taken[0].Refusal != "" {
 				b.Fatalf("take: %+v, %v", taken, err)
 			}
 			b.sleep(2 * time.Hour)

@@ -208,7 +208,7 @@ func (b *testBundle) work(slots int, run time.Duration) (stop func()) {
 
 func (b *testBundle) deliver(message waybill.Message, run time.Duration) {
 	ctx := context.Background()
-	taken, err := waybill.Take(ctx, b.store, "worker", []waybill.Message{message})
+	taken, err := waybill.Take(ctx, b.store, waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{message}})
 	switch {
 	case err != nil:
 		b.Errorf("take: %v", err)

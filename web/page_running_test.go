@@ -17,7 +17,7 @@ func TestRunningTab(t *testing.T) {
 		b.fire(2, order)
 		claimed, err := b.store.Claim(ctx, store.ClaimRequest{Relay: "r", Receivers: []string{"crm.notify"}, Limit: 2, Lease: time.Minute})
 		for i, worker := range []string{"alive:1:aa", "gone:2:bb"} {
-			_, takeErr := b.store.Take(ctx, worker, []waybill.Message{claimed[i].Message})
+			_, takeErr := b.store.Take(ctx, waybill.TakeRequest{Worker: worker, Messages: []waybill.Message{claimed[i].Message}})
 			err = errors.Join(err, takeErr)
 		}
 		if err := errors.Join(err, b.store.Heartbeat(ctx, store.Process{ID: "alive:1:aa", Kind: "worker"})); err != nil {

@@ -21,14 +21,14 @@ type fastStore struct {
 	takes, acks atomic.Int64
 }
 
-func (s *fastStore) Take(_ context.Context, id string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+func (s *fastStore) Take(_ context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
 	s.takes.Add(1)
 	time.Sleep(s.commit)
 	event, now := &waybill.Event{Name: "parcel.sent"}, time.Now()
-	taken := make([]*waybill.Delivery, len(messages))
-	for i, message := range messages {
+	taken := make([]*waybill.Delivery, len(request.Messages))
+	for i, message := range request.Messages {
 		taken[i] = &waybill.Delivery{
-			ID: message.DeliveryID, Receiver: "a", Event: event, Attempt: 1, MaxAttempts: 5, ClaimedBy: id, ClaimedAt: now, Lease: time.Minute,
+			ID: message.DeliveryID, Receiver: "a", Event: event, Attempt: 1, MaxAttempts: 5, ClaimedBy: request.Worker, ClaimedAt: now, Lease: time.Minute,
 		}
 	}
 	return taken, nil

@@ -17,9 +17,9 @@ type lateStore struct {
 	afterTake, afterBegin time.Duration
 }
 
-func (s lateStore) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+func (s lateStore) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
 	defer time.Sleep(s.afterTake)
-	return s.Store.Take(ctx, worker, messages)
+	return s.Store.Take(ctx, request)
 }
 
 func (s lateStore) Transaction(ctx context.Context, kind string, f func(context.Context, any, store.Store) error) error {

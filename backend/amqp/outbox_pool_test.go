@@ -73,7 +73,7 @@ func TestOutcomeIsRecordedWhileThePoolIsFull(t *testing.T) {
 		}
 		claimed, err := s.store.Claim(t.Context(), store.ClaimRequest{Relay: "relay", Receivers: []string{outboxName}, Limit: 2, Lease: time.Minute})
 		check(err)
-		taken, err := waybill.Take(t.Context(), s.store, s.id, []waybill.Message{claimed[0].Message})
+		taken, err := waybill.Take(t.Context(), s.store, waybill.TakeRequest{Worker: s.id, Messages: []waybill.Message{claimed[0].Message}})
 		check(err)
 
 		free := services.FillPool(t, s.pool)

@@ -103,7 +103,7 @@ func TestNoMessageIsPublishedAfterItsLease(t *testing.T) {
 			}
 			s := newSender(database, broker.open(t, "amqp").publishers, slog.New(slog.DiscardHandler))
 			s.running, s.interrupt = context.WithCancel(t.Context())
-			taken, err := waybill.Take(t.Context(), database, s.id, []waybill.Message{claimed[0].Message})
+			taken, err := waybill.Take(t.Context(), database, waybill.TakeRequest{Worker: s.id, Messages: []waybill.Message{claimed[0].Message}})
 			time.Sleep(freeze)
 			if err := errors.Join(err, s.sendTaken(t.Context(), taken)); err != nil {
 				t.Fatal(err)

@@ -80,7 +80,7 @@ func TestLeaseBringsBackTasksOfKilledServer(t *testing.T) {
 			}
 			rows, err := b.store.Lookup(ctx, []int64{1})
 			if err == nil {
-				_, err = b.store.Take(ctx, "killed", []waybill.Message{rows[0].Message})
+				_, err = b.store.Take(ctx, waybill.TakeRequest{Worker: "killed", Messages: []waybill.Message{rows[0].Message}})
 			}
 			<-t.Context().Done() // the task stays active in Redis
 			return err
@@ -155,11 +155,11 @@ type frozenOnce struct {
 	done atomic.Bool
 }
 
-func (s *frozenOnce) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+func (s *frozenOnce) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
 	if !s.done.Swap(true) {
 		defer time.Sleep(4600 * time.Millisecond)
 	}
-	return s.Store.Take(ctx, worker, messages)
+	return s.Store.Take(ctx, request)
 }
 
 func TestNoTaskStartsAfterItsLease(t *testing.T) {

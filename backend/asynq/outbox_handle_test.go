@@ -100,8 +100,8 @@ func (h heldAcks) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult,
 	return h.Store.Ack(ctx, acks)
 }
 
-func (h heldAcks) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
-	taken, err := h.Store.Take(ctx, worker, messages)
+func (h heldAcks) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
+	taken, err := h.Store.Take(ctx, request)
 	for _, d := range taken {
 		d.Event.Payload = nil
 	}

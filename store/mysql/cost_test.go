@@ -127,7 +127,10 @@ func (m meter) deliver() map[string]int {
 	count("the search for lost messages", claim(store.ClaimRequest{Lost: true, Silent: time.Hour}))
 	count("a poll", func() error { _, _, err := m.db.Poll(ctx, []string{waybill.DefaultLane}); return err })
 	var taken []*waybill.Delivery
-	count("a take", func() (err error) { taken, err = m.db.Take(ctx, "worker", messages); return err })
+	count("a take", func() (err error) {
+		taken, err = m.db.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: messages})
+		return err
+	})
 	if len(taken) != 10 {
 		m.t.Fatalf("took %d rows, want 10", len(taken))
 	}

@@ -123,7 +123,7 @@ func TestPayloadsUpToMaxAllowedPacket(t *testing.T) {
 		s.fire(tx, largest)
 		s.must(tx.Commit())
 
-		taken, err := s.store.Take(s.ctx, "worker", s.claim(10))
+		taken, err := s.store.Take(s.ctx, waybill.TakeRequest{Worker: "worker", Messages: s.claim(10)})
 		s.must(err)
 		s.equal("one delivery with the payload", len(taken) == 1 && bytes.Equal(taken[0].Event.Payload, largest.Payload), true)
 	}

@@ -136,7 +136,7 @@ func (s *shop) claim(n int) (messages []waybill.Message) {
 
 func (s *shop) take(messages []waybill.Message) (claims []waybill.Message) {
 	s.Helper()
-	taken, err := s.store.Take(s.ctx, "worker", messages)
+	taken, err := s.store.Take(s.ctx, waybill.TakeRequest{Worker: "worker", Messages: messages})
 	s.must(err)
 	for _, d := range taken {
 		claims = append(claims, d.Claim())

@@ -72,7 +72,7 @@ func BenchmarkTake(b *testing.B) {
 	s, pool := benchStore(b, benchLane...)
 	batches := benchBatches(b, s)
 	perRow(b, pool, func() {
-		taken, err := s.Take(b.Context(), "worker", batches[0])
+		taken, err := s.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: batches[0]})
 		if err != nil || len(taken) != benchBatch {
 			b.Fatalf("took %d rows: %v", len(taken), err)
 		}

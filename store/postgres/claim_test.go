@@ -40,7 +40,7 @@ CREATE CONSTRAINT TRIGGER record_write AFTER UPDATE OR DELETE ON waybill.deliver
 		for _, receivers := range []int{1, 3, 20} {
 			messages := claimIn(t, s, 1, planLane[:receivers]...)
 			committed("a claim", "off", nil)
-			taken, err := s.Take(t.Context(), "worker", messages)
+			taken, err := s.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: messages})
 			committed("a take", "on", err)
 			_, err = s.Ack(t.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Succeeded}})
 			committed("an ack", "on", err)

@@ -143,7 +143,7 @@ func TestUniqueKeysKeepUpdatesHot(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer tx.Rollback(context.Background())
-		taken, err := s.WithTx(tx).Take(t.Context(), "worker", messages)
+		taken, err := s.WithTx(tx).Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: messages})
 		if err != nil || len(taken) != 1 {
 			t.Fatalf("took %d rows: %v", len(taken), err)
 		}

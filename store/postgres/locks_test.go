@@ -63,7 +63,7 @@ func work(t *testing.T, s *Store, orders int) {
 	}
 	for message := range claimed {
 		wg.Go(func() {
-			taken, err := s.Take(t.Context(), "worker", []waybill.Message{message})
+			taken, err := s.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{message}})
 			if err != nil || len(taken) != 1 {
 				t.Errorf("took %d rows: %v", len(taken), err)
 				return

@@ -95,7 +95,7 @@ func claimIn(t testing.TB, s store.Store, limit int, receivers ...string) (messa
 
 func (b *testBundle) take(messages ...waybill.Message) []*waybill.Delivery {
 	b.Helper()
-	taken, err := b.store.Take(b.Context(), "worker", messages)
+	taken, err := b.store.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: messages})
 	if err != nil || len(taken) != len(messages) {
 		b.Fatalf("took %d of %d rows: %v", len(taken), len(messages), err)
 	}

@@ -173,7 +173,7 @@ func TestOperatorsBesideAPrune(t *testing.T) {
 				return err
 			},
 			func(ctx context.Context) error {
-				taken, err := b.store.Take(ctx, "worker", claimIn(t, b.store, 5, "mail", "stock"))
+				taken, err := b.store.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: claimIn(t, b.store, 5, "mail", "stock")})
 				var acks []store.Ack
 				for _, d := range taken {
 					acks = append(acks, succeeded(d))

@@ -97,7 +97,7 @@ func (b *testBundle) deliverAll(s *Store, pool *pgxpool.Pool) {
 	if err != nil || time.Since(began).Abs() > time.Hour {
 		b.Errorf("the store's time is %s, %v", began, err)
 	}
-	taken, err := s.Take(b.Context(), "worker", claimIn(b.T, s, 10, "mail", "stock"))
+	taken, err := s.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: claimIn(b.T, s, 10, "mail", "stock")})
 	if err != nil || len(taken) != 6 {
 		b.Fatalf("took %d rows, want 6: %v", len(taken), err)
 	}

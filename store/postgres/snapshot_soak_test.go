@@ -100,7 +100,7 @@ func deliverOnce(b *testing.B, s *Store, began time.Time) (latencies []latency) 
 		for _, row := range batch {
 			messages = append(messages, row.Message)
 		}
-		taken, err := s.Take(b.Context(), "worker", messages)
+		taken, err := s.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: messages})
 		if err != nil {
 			b.Fatal(err)
 		}

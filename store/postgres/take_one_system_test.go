@@ -17,9 +17,10 @@ import (
 // takesOneByOne sends every message through takeOneSQL.
 type takesOneByOne struct{ *Store }
 
-func (s takesOneByOne) Take(ctx context.Context, worker string, messages []waybill.Message) (all []*waybill.Delivery, err error) {
-	for one := range slices.Chunk(messages, 1) {
-		taken, err := s.Store.Take(ctx, worker, one)
+func (s takesOneByOne) Take(ctx context.Context, request waybill.TakeRequest) (all []*waybill.Delivery, err error) {
+	for one := range slices.Chunk(request.Messages, 1) {
+		request.Messages = one
+		taken, err := s.Store.Take(ctx, request)
 		if err != nil {
 			return nil, err
 		}
@@ -32,11 +33,11 @@ func (s takesOneByOne) Take(ctx context.Context, worker string, messages []waybi
 // neverTakesOne sends every message through takeSQL.
 type neverTakesOne struct{ *Store }
 
-func (s neverTakesOne) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
-	if len(messages) == 1 {
-		messages = []waybill.Message{messages[0], noRow}
+func (s neverTakesOne) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
+	if len(request.Messages) == 1 {
+		request.Messages = []waybill.Message{request.Messages[0], noRow}
 	}
-	return s.Store.Take(ctx, worker, messages)
+	return s.Store.Take(ctx, request)
 }
 
 // eachTake has the wrappers that make a store use only one of its two statements.

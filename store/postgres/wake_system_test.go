@@ -42,7 +42,7 @@ func TestOwnWorkWakesRelaysUnlessANotificationWill(t *testing.T) {
 			claimed = claimIn(t, s, 1, "a")
 			return len(claimed) > 0
 		})
-		taken, err := waybill.Take(t.Context(), s, "worker", claimed)
+		taken, err := waybill.Take(t.Context(), s, waybill.TakeRequest{Worker: "worker", Messages: claimed})
 		must(nil, err)
 		must(s.Ack(t.Context(), []store.Ack{{Message: taken[0].Delivery.Claim(), Status: waybill.Succeeded}}))
 		step = "notify"

@@ -71,7 +71,7 @@ func deliverADay(t *testing.T, s *Store, events int) {
 		t.Fatal(err)
 	}
 	for {
-		taken, err := s.Take(t.Context(), "worker", claimIn(t, s, 500, "mail", "search"))
+		taken, err := s.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: claimIn(t, s, 500, "mail", "search")})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -78,7 +78,7 @@ func TestPreparedStatements(t *testing.T) {
 			t.Fatalf("claimed %d deliveries, want 2", len(claimed))
 		}
 		for _, row := range claimed {
-			taken, err := db.Take(t.Context(), "worker", []waybill.Message{row.Message})
+			taken, err := db.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{row.Message}})
 			must(t, err)
 			_, err = db.Ack(t.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Succeeded}})
 			must(t, err)

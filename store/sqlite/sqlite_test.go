@@ -99,7 +99,7 @@ func claim(ctx context.Context, st store.Store, n int) ([]waybill.Message, error
 
 // takeAndAck takes messages and records a success for each.
 func takeAndAck(ctx context.Context, st store.Store, messages []waybill.Message) error {
-	taken, err := st.Take(ctx, "worker", messages)
+	taken, err := st.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: messages})
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func TestTakeLimitsTheSizeOfABatch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if taken, err := st.Take(t.Context(), "worker", messages); !errors.Is(err, store.ErrTooLarge) || len(taken) > 0 {
+		if taken, err := st.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: messages}); !errors.Is(err, store.ErrTooLarge) || len(taken) > 0 {
 			t.Fatalf("took %d rows at once: %v", len(taken), err)
 		}
 		for _, message := range messages {

@@ -128,7 +128,7 @@ func TestNothingIsRecordedAfterTheTransactionHasEnded(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			taken, err := st.Take(t.Context(), "worker", messages)
+			taken, err := st.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: messages})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -157,7 +157,7 @@ func (b *testBundle) claimed(n int) []waybill.Message {
 
 func (b *testBundle) takeAs(worker string, messages ...waybill.Message) []*waybill.Delivery {
 	b.Helper()
-	taken, err := b.Store.Take(b.ctx, worker, messages)
+	taken, err := b.Store.Take(b.ctx, waybill.TakeRequest{Worker: worker, Messages: messages})
 	return valueOf(b, taken, err)
 }
 

@@ -181,7 +181,7 @@ var pauseCases = []testCase{
 		messages := b.claimed(1)
 		b.pause(byWorker("mail", hour))
 		other := b.second()
-		answers, err := waybill.Take(b.ctx, other.Store, workerID, messages)
+		answers, err := waybill.Take(b.ctx, other.Store, waybill.TakeRequest{Worker: workerID, Messages: messages})
 		b.must(err)
 		for _, answer := range answers {
 			row := b.row(answer.Message.DeliveryID)

@@ -98,7 +98,7 @@ var takeCases = []testCase{
 			}
 			wg.Go(func() {
 				for _, message := range order {
-					taken, err := other.Store.Take(b.ctx, fmt.Sprintf("worker:%d", i), []waybill.Message{message})
+					taken, err := other.Store.Take(b.ctx, waybill.TakeRequest{Worker: fmt.Sprintf("worker:%d", i), Messages: []waybill.Message{message}})
 					if err != nil {
 						b.Error(err)
 						return
@@ -133,11 +133,11 @@ var takeCases = []testCase{
 		reg := waybill.NewRegistry()
 		b.declare(reg, "b")
 		other := b.Second(b.T, reg, "")
-		taken, err := other.Store.Take(b.ctx, workerID, messages)
+		taken, err := other.Store.Take(b.ctx, waybill.TakeRequest{Worker: workerID, Messages: messages})
 		equal(b, "taken rows", len(valueOf(b, taken, err)), 1)
 		equal(b, "receiver", taken[0].Receiver, "b")
 		b.unchanged(func() {
-			answers, err := waybill.Take(b.ctx, other.Store, workerID, messages[:1])
+			answers, err := waybill.Take(b.ctx, other.Store, waybill.TakeRequest{Worker: workerID, Messages: messages[:1]})
 			b.must(err)
 			equal(b, "refusal", answers[0].Refusal, waybill.RefusedHere)
 		})
@@ -177,7 +177,7 @@ var takeCases = []testCase{
 	{"leaves out a row that has to run alone if the worker runs other receivers", func(b *testBundle) {
 		b.setup("a")
 		beside := func(messages ...waybill.Message) []*waybill.Delivery {
-			taken, err := b.Store.Take(store.Beside(b.ctx), workerID, messages)
+			taken, err := b.Store.Take(b.ctx, waybill.TakeRequest{Worker: workerID, Messages: messages, Beside: true})
 			return valueOf(b, taken, err)
 		}
 		message := b.claimed(1)[0]
@@ -264,7 +264,7 @@ var lookupCases = []testCase{
 		equal(b, "rows claimed again", len(b.claim(10, "a")), 1)
 		b.release(0, messages[5])
 		messages[7].ClaimedBy = ""
-		answers, err := waybill.Take(b.ctx, b.Store, workerID, messages)
+		answers, err := waybill.Take(b.ctx, b.Store, waybill.TakeRequest{Worker: workerID, Messages: messages})
 		b.must(err)
 		for i, answer := range answers {
 			equal(b, fmt.Sprintf("refusal of message %d", i), answer.Refusal, want[i])
@@ -274,7 +274,7 @@ var lookupCases = []testCase{
 	{"explains the refusal of a copy in the same batch", func(b *testBundle) {
 		b.setup("a")
 		message := b.claimed(1)[0]
-		answers, err := waybill.Take(b.ctx, b.Store, workerID, []waybill.Message{message, message})
+		answers, err := waybill.Take(b.ctx, b.Store, waybill.TakeRequest{Worker: workerID, Messages: []waybill.Message{message, message}})
 		b.must(err)
 		equal(b, "refusals", [2]waybill.Refusal{answers[0].Refusal, answers[1].Refusal}, [2]waybill.Refusal{"", waybill.RefusedTaken})
 	}},

@@ -156,7 +156,7 @@ func (l *lane) claim(ctx context.Context, claimed chan<- []waybill.Message) erro
 }
 
 func (l *lane) takeAndAck(ctx context.Context, messages []waybill.Message) error {
-	taken, err := waybill.Take(ctx, l.store, "bench worker", messages)
+	taken, err := waybill.Take(ctx, l.store, waybill.TakeRequest{Worker: "bench worker", Messages: messages})
 	if err != nil {
 		return err
 	}

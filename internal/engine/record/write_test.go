@@ -35,7 +35,7 @@ func TestRefusedWritesAffectOnlyThemselves(t *testing.T) {
 			rows, err := st.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{"a"}, Limit: 1, Lease: time.Hour})
 			must(t, err)
 			queued = rows[0].Message
-			taken, err := st.Take(ctx, "worker", []waybill.Message{queued})
+			taken, err := st.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{queued}})
 			must(t, err)
 			writes = append(writes, &record.Write{Ack: store.Ack{Message: taken[0].Claim(), Status: waybill.Succeeded}})
 		}

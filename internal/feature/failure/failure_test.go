@@ -180,7 +180,7 @@ func (b *testBundle) loseRuns() {
 		request := store.ClaimRequest{Relay: "old", Receivers: []string{"parcel.ship"}, Limit: 1, Lease: time.Minute, Expired: run > 0}
 		rows, err := b.store.Claim(b.Context(), request)
 		b.must(err)
-		_, err = b.store.Take(b.Context(), "killed", []waybill.Message{rows[0].Message})
+		_, err = b.store.Take(b.Context(), waybill.TakeRequest{Worker: "killed", Messages: []waybill.Message{rows[0].Message}})
 		b.must(err)
 		b.db.Advance(time.Hour)
 	}

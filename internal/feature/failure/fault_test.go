@@ -110,7 +110,7 @@ func (b *testBundle) claimedAll(n int) (writes []*record.Write) {
 	for _, row := range rows {
 		messages = append(messages, row.Message)
 	}
-	taken, err := b.store.Take(b.Context(), "w", messages)
+	taken, err := b.store.Take(b.Context(), waybill.TakeRequest{Worker: "w", Messages: messages})
 	b.must(err)
 	for _, d := range taken {
 		failed := store.Ack{Message: d.Claim(), Status: waybill.Failed}

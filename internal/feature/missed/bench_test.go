@@ -67,7 +67,7 @@ func deliver(b *testing.B, st store.Store, receivers []string, events []any) {
 	for _, row := range claimed {
 		messages = append(messages, row.Message)
 	}
-	taken, err := st.Take(b.Context(), "worker", messages)
+	taken, err := st.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: messages})
 	must(b, err)
 	var acks []store.Ack
 	for _, delivery := range taken {

@@ -169,7 +169,7 @@ func TestUnfinishedWorkIsReadInEveryState(t *testing.T) {
 		if err != nil || len(queued) != 2 {
 			t.Fatal(queued, err)
 		}
-		if _, err := b.store.Take(t.Context(), "worker", []waybill.Message{queued[0].Message}); err != nil {
+		if _, err := b.store.Take(t.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{queued[0].Message}}); err != nil {
 			t.Fatal(err)
 		}
 		if trace := b.read(t, budget{1000, 1000}); trace.Count(Started) != 31 || trace.Count(Waiting) != 2 {

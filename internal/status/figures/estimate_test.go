@@ -121,7 +121,7 @@ func (b *backlog) fill() {
 		b.must(nil, err)
 		return len(claimed) > 0
 	})
-	taken, err := b.Take(ctx, "worker", []waybill.Message{claimed[0].Message})
+	taken, err := b.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{claimed[0].Message}})
 	b.must(nil, err)
 	outcome := pick(b, waybill.Succeeded, waybill.Succeeded, waybill.Succeeded, waybill.Failed) // a failure blocks the key
 	b.must(b.Ack(ctx, []store.Ack{{Message: taken[0].Claim(), Status: outcome}}))

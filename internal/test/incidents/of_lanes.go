@@ -59,7 +59,7 @@ func runBulk(s *Shop, program store.Store, n int) {
 	for _, row := range rows {
 		messages = append(messages, row.Message)
 	}
-	taken, err := program.Take(ctx, s.worker.ID, messages)
+	taken, err := program.Take(ctx, waybill.TakeRequest{Worker: s.worker.ID, Messages: messages})
 	s.must(err)
 	var acks []store.Ack
 	for _, d := range taken {

@@ -120,7 +120,7 @@ func (s *Shop) take(messages []waybill.Message) (claims []waybill.Message) {
 	if len(messages) == 0 {
 		return nil
 	}
-	taken, err := s.program.Take(s.t.Context(), s.worker.ID, messages)
+	taken, err := s.program.Take(s.t.Context(), waybill.TakeRequest{Worker: s.worker.ID, Messages: messages})
 	s.must(err)
 	for _, row := range taken {
 		claims = append(claims, row.Claim())

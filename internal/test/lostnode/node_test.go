@@ -130,11 +130,11 @@ func (s *steppingStore) Claim(ctx context.Context, request store.ClaimRequest) (
 	return rows, err
 }
 
-func (s *steppingStore) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
-	if len(messages) > 0 {
+func (s *steppingStore) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
+	if len(request.Messages) > 0 {
 		s.reach(fetched)
 	}
-	return s.Store.Take(ctx, worker, messages)
+	return s.Store.Take(ctx, request)
 }
 
 // steppingRiver stops inside the transaction that claims and enqueues, which doesn't go through steppingStore.

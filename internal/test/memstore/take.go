@@ -9,20 +9,21 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-func (s *Store) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
-	return do(ctx, s, "Take", messages, func(t *statement) (taken []*waybill.Delivery, err error) {
+func (s *Store) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
+	return do(ctx, s, "Take", request.Messages, func(t *statement) (taken []*waybill.Delivery, err error) {
 		pauses := t.pausesInForce()
 		events := map[int64]*waybill.Event{} // deliveries of one event share it
-		for _, message := range messages {
+		for _, message := range request.Messages {
 			row, held := t.held("Take", message)
 			receiver := t.info.Registry.Receiver(row.Receiver)
-			if !held || receiver == nil || row.Starts-row.Attempts > store.MaxLostRuns(ctx) || store.Paused(pauses, receiver) || !t.lock(row.ID) {
+			isolated := request.Beside && row.Starts-row.Attempts >= store.AloneAfter
+			if !held || receiver == nil || isolated || store.Paused(pauses, receiver) || !t.lock(row.ID) {
 				continue
 			}
 			row.TakenAt = t.now
 			row.Starts++
 			if t.guards("Take makes a claim") {
-				t.claim(&row, worker, receiver.Lease)
+				t.claim(&row, request.Worker, receiver.Lease)
 			} else {
 				t.deliveries.put(row.ID, row)
 			}

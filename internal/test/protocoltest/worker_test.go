@@ -43,7 +43,7 @@ func (m *machine) take(w *worker) {
 	}
 	var answers []waybill.Taken
 	answered, did := m.call(func(ctx context.Context, st store.Store) (err error) {
-		answers, err = waybill.Take(ctx, st, w.id, messages)
+		answers, err = waybill.Take(ctx, st, waybill.TakeRequest{Worker: w.id, Messages: messages})
 		return err
 	})
 	m.observe(did, changes...)
@@ -108,7 +108,9 @@ func (m *machine) workersTakeAtOnce() {
 	var answers [2][]waybill.Taken
 	var errs [2]error
 	take := func(i int, w *worker) func() {
-		return func() { answers[i], errs[i] = waybill.Take(m.ctx, m.db.store, w.id, messages) }
+		return func() {
+			answers[i], errs[i] = waybill.Take(m.ctx, m.db.store, waybill.TakeRequest{Worker: w.id, Messages: messages})
+		}
 	}
 	m.db.atOnce("Take", take(0, first), take(1, second))
 	must(m, errors.Join(errs[:]...))

@@ -40,7 +40,7 @@ func TestRunOfAWorkerThatIsGoneIsOneProblem(t *testing.T) {
 		st := s.open(s.receiver("crm", "placed", withLease(time.Hour)))
 		s.fire(st, "placed", "a1")
 		claimed := must(st.Claim(s.Context(), store.ClaimRequest{Relay: "r", Receivers: []string{"crm"}, Limit: 1, Lease: time.Minute}))(s)
-		must(st.Take(s.Context(), "gone:1:aa", []waybill.Message{claimed[0].Message}))(s)
+		must(st.Take(s.Context(), waybill.TakeRequest{Worker: "gone:1:aa", Messages: []waybill.Message{claimed[0].Message}}))(s)
 		must(0, st.Heartbeat(s.Context(), store.Process{ID: "gone:1:aa", Kind: "worker"}))(s)
 		time.Sleep(time.Minute)
 		s.serve(st, bridge.Options{})

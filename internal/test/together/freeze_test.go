@@ -49,10 +49,10 @@ func (f *frozen) Claim(ctx context.Context, request store.ClaimRequest) ([]store
 	return rows, err
 }
 
-func (f *frozen) Take(ctx context.Context, worker string, messages []waybill.Message) ([]*waybill.Delivery, error) {
+func (f *frozen) Take(ctx context.Context, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
 	f.awaitWake()
 	defer f.after("take")
-	return f.Store.Take(ctx, worker, messages)
+	return f.Store.Take(ctx, request)
 }
 
 func (f *frozen) Ack(ctx context.Context, acks []store.Ack) ([]store.AckResult, error) {

@@ -94,7 +94,7 @@ func TestOperatorLimitsABacklog(t *testing.T) {
 		b.take("a1")
 		b.limit(flow.Setting{Scope: flow.Receiver, Concurrency: new(2)})
 		b.claims("a2") // the queued rows are released, and the running one counts
-		if taken := must(b.store.Take(b.Context(), "worker", []waybill.Message{b.queued["a3"]}))(b.T); len(taken) > 0 {
+		if taken := must(b.store.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{b.queued["a3"]}}))(b.T); len(taken) > 0 {
 			b.Error("a message from before the limit can still run")
 		}
 		b.limit(flow.Setting{Scope: flow.Receiver, Reset: true})

@@ -30,7 +30,7 @@ func TestPausedKeyKeepsItsOrder(t *testing.T) {
 		b.pause("c", 0) // it has no rows yet
 		stale := b.queued["a1"]
 		b.claims("b1")
-		if taken := must(b.store.Take(b.Context(), "worker", []waybill.Message{stale}))(b.T); len(taken) > 0 {
+		if taken := must(b.store.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{stale}}))(b.T); len(taken) > 0 {
 			b.Fatal("a worker can still take the queued delivery of the paused key")
 		}
 		b.succeed("b1")

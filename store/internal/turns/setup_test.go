@@ -165,7 +165,7 @@ func (b *testBundle) take(names string) {
 	b.Helper()
 	for name := range strings.FieldsSeq(names) {
 		if message, queued := b.queued[name]; queued {
-			taken := must(b.store.Take(b.Context(), "worker", []waybill.Message{message}))(b.T)
+			taken := must(b.store.Take(b.Context(), waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{message}}))(b.T)
 			if len(taken) != 1 {
 				b.Fatalf("the row of %s refuses its message", name)
 			}
