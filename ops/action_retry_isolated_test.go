@@ -28,7 +28,7 @@ func TestRetryEndsIsolation(t *testing.T) {
 		rows, err := st.Claim(ctx, store.ClaimRequest{Relay: "relay", Receivers: []string{"video"}, Limit: 3, Lease: time.Hour})
 		check(nil, err)
 		check(st.Take(ctx, waybill.TakeRequest{Worker: "worker", Messages: []waybill.Message{rows[0].Message}}))
-		check(st.Release(ctx, []waybill.Message{rows[1].Message}, time.Hour))
+		check(st.Release(ctx, store.ReleaseRequest{Claims: []waybill.Message{rows[1].Message}, Delay: time.Hour}))
 
 		for _, c := range []struct {
 			action ops.Action

@@ -231,7 +231,7 @@ func TestCancelReachesARowThatAWorkerReleasesDuringIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		releases := &hookedStore{Store: b.Store, committed: func() {
-			if _, err := b.Release(t.Context(), []waybill.Message{taken[0].Claim()}, 0); err != nil {
+			if _, err := b.Release(t.Context(), store.ReleaseRequest{Claims: []waybill.Message{taken[0].Claim()}}); err != nil {
 				t.Error(err)
 			}
 		}}

@@ -111,7 +111,7 @@ func (b *testBundle) released(receiver string, delay time.Duration) {
 	for _, row := range claimed {
 		messages = append(messages, row.Message)
 	}
-	if _, err := b.Release(b.Context(), messages, delay); err != nil {
+	if _, err := b.Release(b.Context(), store.ReleaseRequest{Claims: messages, Delay: delay}); err != nil {
 		b.Fatal(err)
 	}
 }

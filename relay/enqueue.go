@@ -157,7 +157,7 @@ func (r *Relay) release(ctx context.Context, messages []waybill.Message, delay t
 		if try > 1 {
 			clock.Sleep(ctx, lookGap<<try)
 		}
-		n, err := r.store.Release(ctx, messages, delay)
+		n, err := r.store.Release(ctx, store.ReleaseRequest{Claims: messages, Delay: delay})
 		if err != nil {
 			return r.databaseError(err)
 		}

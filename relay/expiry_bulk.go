@@ -62,7 +62,7 @@ func (r *Relay) claimAndCancel(ctx context.Context, in store.Store, room int) (c
 		return c, errNotCancelled
 	}
 	if len(c.rows) > room { // the claim has reached the end of the stale rows
-		_, err = in.Release(ctx, messagesOf(c.rows[room:]), 0)
+		_, err = in.Release(ctx, store.ReleaseRequest{Claims: messagesOf(c.rows[room:])})
 		c.rows = c.rows[:room]
 	}
 	return c, err

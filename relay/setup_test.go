@@ -214,7 +214,7 @@ func (b *testBundle) deliver(message waybill.Message, run time.Duration) {
 		b.Errorf("take: %v", err)
 		return
 	case taken[0].Refusal == waybill.RefusedHere:
-		_, err = b.store.Release(ctx, []waybill.Message{message}, 0)
+		_, err = b.store.Release(ctx, store.ReleaseRequest{Claims: []waybill.Message{message}})
 	case taken[0].Refusal != "":
 		b.mu.Lock()
 		b.stale++

@@ -35,7 +35,7 @@ func TestLateMessagesAndCopiesChangeNothing(t *testing.T) {
 		go b.Deliver(t.Context(), running)
 		synctest.Wait()
 		time.Sleep(time.Minute)
-		b.store.Release(t.Context(), []waybill.Message{reclaimed, cancelled}, 0)
+		b.store.Release(t.Context(), store.ReleaseRequest{Claims: []waybill.Message{reclaimed, cancelled}})
 		fresh := b.claimDue(store.ClaimRequest{})
 		b.store.Ack(t.Context(), []store.Ack{{Message: fresh[1], Status: waybill.Cancelled}})
 

@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/store"
 )
 
 // A server of Asynq 0.25 writes a task without its headers when it retries, archives or retains it.
@@ -80,7 +81,7 @@ func TestRollbackToAsynq025BlocksNoTask(t *testing.T) {
 	rows, err := b.store.Lookup(t.Context(), []int64{1, 2, 3, 4})
 	b.must(err)
 	for _, row := range rows { // as after their leases
-		_, err := b.store.Release(t.Context(), []waybill.Message{row.Message}, 0)
+		_, err := b.store.Release(t.Context(), store.ReleaseRequest{Claims: []waybill.Message{row.Message}})
 		b.must(err)
 	}
 	b.run(b.outbox)

@@ -3,10 +3,8 @@ package mysql
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/storage/port/hint"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
 )
@@ -18,19 +16,19 @@ const releaseSQL = `starts = starts - (taken_at IS NOT NULL),
        available_at = IF(@delay > 0, @now + @delay, available_at), enqueued_at = IF(@after_run, enqueued_at, NULL),
        last_error = IF(@reason = '', last_error, @reason)`
 
-func (d *database) Release(ctx context.Context, claims []waybill.Message, delay time.Duration) (int, error) {
-	if len(claims) == 0 {
+func (d *database) Release(ctx context.Context, request store.ReleaseRequest) (int, error) {
+	if len(request.Claims) == 0 {
 		return 0, nil
 	}
-	return inStep(ctx, d, fmt.Sprintf("release %d deliveries", len(claims)), func(s *step) (int, error) {
-		held, err := s.lockClaimed(claims, skipLocked)
+	return inStep(ctx, d, fmt.Sprintf("release %d deliveries", len(request.Claims)), func(s *step) (int, error) {
+		held, err := s.lockClaimed(request.Claims, skipLocked)
 		if err != nil {
 			return 0, err
 		}
 		var released []int64
 		var cancels []store.Ack
 		interrupted := map[int64]row{}
-		for _, claim := range claims {
+		for _, claim := range request.Claims {
 			r, found := held[claim.DeliveryID]
 			switch {
 			case !found || !r.Equal(claim):
@@ -43,7 +41,7 @@ func (d *database) Release(ctx context.Context, claims []waybill.Message, delay 
 			}
 			delete(held, claim.DeliveryID)
 		}
-		args := named.Args{"delay": delay, "reason": store.Reason(ctx), "after_run": hint.From(ctx).AfterRun}
+		args := named.Args{"delay": request.Delay, "reason": store.CleanText(request.Reason), "after_run": request.AfterRun}
 		s.update(deliveries, releaseSQL, args, released...)
 		_, err = s.recordOutcomes(interrupted, cancels)
 		return len(released) + len(cancels), err

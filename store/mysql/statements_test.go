@@ -40,7 +40,7 @@ func (s *shop) useSecret(secret string) {
 		_, err = ops.Retry(s.ctx, s.store, store.Filter{Events: []int64{id}, Error: secret}, ops.Action{By: secret, Reason: secret})
 		s.must(err)
 	}
-	_, err = s.store.Release(store.WithReason(s.ctx, secret), s.claim(1), 0)
+	_, err = s.store.Release(s.ctx, store.ReleaseRequest{Claims: s.claim(1), Reason: secret})
 	s.must(err)
 	_, err = s.store.FindEvents(s.ctx, store.Search{Path: []string{"Unique"}, Value: secret})
 	s.must(err)

@@ -83,7 +83,7 @@ func TestAnOlderRowIsFoundBesideABacklog(t *testing.T) {
 		p.fillDue(planLane, 3_000, 1)
 		s := newPlanStore(t, p.pool, planLane...)
 		stopPositionsClock(s)
-		if _, err := s.Release(t.Context(), claimIn(t, s, 10, planLane...)[:1], 0); err != nil {
+		if _, err := s.Release(t.Context(), store.ReleaseRequest{Claims: claimIn(t, s, 10, planLane...)[:1]}); err != nil {
 			t.Fatal(err)
 		}
 		for range 22 { // a list has 2,000 rows

@@ -176,7 +176,7 @@ func (b *testBundle) running() *waybill.Delivery {
 
 func (b *testBundle) release(delay time.Duration, messages ...waybill.Message) int {
 	b.Helper()
-	released, err := b.Store.Release(b.ctx, messages, delay)
+	released, err := b.Store.Release(b.ctx, store.ReleaseRequest{Claims: messages, Delay: delay})
 	return valueOf(b, released, err)
 }
 

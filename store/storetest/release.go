@@ -8,7 +8,7 @@ import (
 func releaseWithReason(b *testBundle) {
 	b.setup("a")
 	d := b.running()
-	released, err := b.Store.Release(store.WithReason(b.ctx, "too\x00new"), []waybill.Message{d.Claim()}, 0)
+	released, err := b.Store.Release(b.ctx, store.ReleaseRequest{Claims: []waybill.Message{d.Claim()}, Reason: "too\x00new"})
 	equal(b, "released", valueOf(b, released, err), 1)
 	equal(b, "released without a reason", b.release(0, b.claim(1, "a")[0].Message), 1)
 	row := b.delivery(d.ID)

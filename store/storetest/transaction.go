@@ -282,9 +282,9 @@ func (s inTransaction) Claim(ctx context.Context, request store.ClaimRequest) (r
 	return rows, err
 }
 
-func (s inTransaction) Release(ctx context.Context, claims []waybill.Message, delay time.Duration) (released int, err error) {
+func (s inTransaction) Release(ctx context.Context, request store.ReleaseRequest) (released int, err error) {
 	err = s.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) (err error) {
-		released, err = in.Release(ctx, claims, delay)
+		released, err = in.Release(ctx, request)
 		return err
 	})
 	return released, err

@@ -68,7 +68,7 @@ var _ = register([]Incident{{
 	Kind: problem.Isolated, Cause: "three kills",
 	begin: fireAgo(time.Minute, func(s *Shop) {
 		messages := s.loseRuns(s.claim(1), store.AloneAfter)
-		_, err := s.program.Release(s.t.Context(), messages, time.Hour)
+		_, err := s.program.Release(s.t.Context(), store.ReleaseRequest{Claims: messages, Delay: time.Hour})
 		s.must(err)
 		s.worker.Queue = &store.QueueState{Isolated: []int64{messages[0].DeliveryID}}
 		s.run(succeeded)

@@ -299,7 +299,7 @@ func (b *consumerBundle) deliverBesideOwnTasks() {
 		return len(rows)
 	}
 
-	_, err = st.Release(ctx, send(released), time.Hour) // its message is stale, while its row is owed
+	_, err = st.Release(ctx, store.ReleaseRequest{Claims: send(released), Delay: time.Hour}) // its message is stale, while its row is owed
 	b.must(err)
 	copies := send(copied)
 	for id := int64(retried); id <= orders; id++ {

@@ -100,9 +100,9 @@ func messageOf(r Row) waybill.Message {
 	return waybill.Message{DeliveryID: r.ID, ClaimedBy: r.ClaimedBy, ClaimedAt: r.ClaimedAt}
 }
 
-func (s *Store) Release(ctx context.Context, claims []waybill.Message, delay time.Duration) (int, error) {
-	return do(ctx, s, "Release", claims, func(t *statement) (released int, err error) {
-		for _, message := range claims {
+func (s *Store) Release(ctx context.Context, request store.ReleaseRequest) (int, error) {
+	return do(ctx, s, "Release", request.Claims, func(t *statement) (released int, err error) {
+		for _, message := range request.Claims {
 			row, held := t.held("Release", message)
 			if !held || !t.lock(row.ID) {
 				continue
@@ -111,9 +111,9 @@ func (s *Store) Release(ctx context.Context, claims []waybill.Message, delay tim
 				row.Starts--
 			}
 			row.Status, row.EnqueuedAt, row.TakenAt, row.LeaseExpiresAt = pending, time.Time{}, time.Time{}, time.Time{}
-			row.LastError = cmp.Or(store.Reason(ctx), row.LastError)
-			if delay > 0 {
-				row.AvailableAt = t.now.Add(delay)
+			row.LastError = cmp.Or(store.CleanText(request.Reason), row.LastError)
+			if request.Delay > 0 {
+				row.AvailableAt = t.now.Add(request.Delay)
 			}
 			t.deliveries.put(row.ID, row)
 			released++

@@ -233,7 +233,7 @@ func (m *machine) release(messages []waybill.Message) {
 	}
 	var n int
 	answered, did := m.call(func(ctx context.Context, st store.Store) (err error) {
-		n, err = st.Release(ctx, messages, delay)
+		n, err = st.Release(ctx, store.ReleaseRequest{Claims: messages, Delay: delay})
 		return err
 	})
 	if answered && n != len(changes) {

@@ -1,13 +1,11 @@
 package turns_test
 
 import (
-	"context"
 	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/flow"
-	"github.com/waybill-go/waybill/internal/storage/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -24,9 +22,10 @@ func withDailyRate(t *testing.T, burst int, test func(b *testBundle, scope flow.
 	}
 }
 
-func (b *testBundle) release(ctx context.Context, claim waybill.Message, delay time.Duration) {
+func (b *testBundle) release(claim waybill.Message, request store.ReleaseRequest) {
 	b.Helper()
-	if must(b.store.Release(ctx, []waybill.Message{claim}, delay))(b.T) != 1 {
+	request.Claims = []waybill.Message{claim}
+	if must(b.store.Release(b.Context(), request))(b.T) != 1 {
 		b.Fatalf("delivery %d is not released", claim.DeliveryID)
 	}
 }
@@ -35,26 +34,26 @@ func TestOnlyARunSpendsARate(t *testing.T) {
 	withDailyRate(t, 1, func(b *testBundle, _ flow.Scope) {
 		b.fire("a1 a2")
 		b.claims("a1")
-		b.release(b.Context(), b.queued["a1"], 0)
+		b.release(b.queued["a1"], store.ReleaseRequest{})
 		b.db.Advance(time.Second)
 		b.claims("a1")
 
 		b.take("a1")
 		b.db.Advance(time.Second)
 		b.claims("")
-		b.release(b.Context(), b.runs["a1"].Claim(), 0)
+		b.release(b.runs["a1"].Claim(), store.ReleaseRequest{})
 		b.db.Advance(time.Second)
 		b.claims("a1")
 
 		b.limit(flow.Setting{Scope: flow.Receiver, Concurrency: new(9)}) // releases the queued row
 		b.claims("a1")
 
-		b.release(b.Context(), b.queued["a1"], 0)
+		b.release(b.queued["a1"], store.ReleaseRequest{})
 		b.limit(flow.Setting{Scope: flow.Receiver, Concurrency: new(8)}) // before a claim has seen the release
 		b.claims("a1")
 
 		b.take("a1")
-		b.release(hint.With(b.Context(), func(h *hint.Hints) { h.AfterRun = true }), b.runs["a1"].Claim(), 0)
+		b.release(b.runs["a1"].Claim(), store.ReleaseRequest{AfterRun: true})
 		b.db.Advance(time.Minute)
 		b.claims("")
 	})
@@ -106,7 +105,7 @@ func TestDelayedRowIsNotReplaced(t *testing.T) {
 		b.slots = 4
 		b.fire(series("a", 1, 9))
 		b.claims("a1 a2 a3")
-		b.release(b.Context(), b.queued["a3"], 5*time.Second)
+		b.release(b.queued["a3"], store.ReleaseRequest{Delay: 5 * time.Second})
 		b.db.Advance(time.Second)
 		b.claims("")
 		b.db.Advance(5 * time.Second)

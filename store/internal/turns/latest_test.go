@@ -130,7 +130,7 @@ func TestNewerEventReplacesOneThatWaitsForItsRetry(t *testing.T) {
 		b.fire("a1 b1 c1")
 		b.claims("a1 b1 c1")
 		b.end("a1 b1", store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "refused"})
-		must(b.store.Release(b.Context(), []waybill.Message{b.queued["c1"]}, 0))(b.T)
+		must(b.store.Release(b.Context(), store.ReleaseRequest{Claims: []waybill.Message{b.queued["c1"]}}))(b.T)
 		b.fire("a2 c2")
 		b.claims("a2 c2")
 		b.replaced("a1", "a2")
