@@ -51,7 +51,7 @@ func TestRepairedMemberContinuesAfterTheEnd(t *testing.T) {
 		b.repair()
 		b.retries(st, store.Filter{Batch: id}, 1)
 		b.after(7*time.Second, "a 0/1/0", "other 0/0/0")
-		b.equal("succeeded", must(st.Matching(b.Context(), store.Filter{Batch: id, Status: waybill.Succeeded}))(b), 5)
+		b.equal("succeeded", must(st.Matching(b.Context(), store.CountRequest{Filter: store.Filter{Batch: id, Status: waybill.Succeeded}}))(b), 5)
 	})
 }
 

@@ -66,9 +66,9 @@ func (s *workedStore) Deliveries(ctx context.Context, filter store.Filter) ([]st
 	return s.Store.Deliveries(ctx, filter)
 }
 
-func (s *workedStore) Matching(ctx context.Context, filter store.Filter) (int, error) {
+func (s *workedStore) Matching(ctx context.Context, request store.CountRequest) (int, error) {
 	s.beforeCall()
-	return s.Store.Matching(ctx, filter)
+	return s.Store.Matching(ctx, request)
 }
 
 func (s *workedStore) Transaction(ctx context.Context, txType string, f func(context.Context, any, store.Store) error) error {

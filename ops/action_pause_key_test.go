@@ -138,9 +138,9 @@ func TestPausedKeyIsNoProblem(t *testing.T) {
 // slowCounter lets relays and workers go on between the reads of one status.
 type slowCounter struct{ store.Store }
 
-func (s slowCounter) Matching(ctx context.Context, filter store.Filter) (int, error) {
+func (s slowCounter) Matching(ctx context.Context, request store.CountRequest) (int, error) {
 	time.Sleep(10 * time.Second)
-	return s.Store.Matching(ctx, filter)
+	return s.Store.Matching(ctx, request)
 }
 
 func TestDeliveriesThatRunDuringAStatusAreNotLate(t *testing.T) {

@@ -80,7 +80,7 @@ func (b *BatchDetails) noteFailedCompletion(ctx context.Context, st store.Store)
 	if b.FiredID == 0 {
 		return nil
 	}
-	failed, err := st.Matching(ctx, store.Filter{Events: []int64{b.FiredID}, Status: waybill.Failed})
+	failed, err := st.Matching(ctx, store.CountRequest{Filter: store.Filter{Events: []int64{b.FiredID}, Status: waybill.Failed}})
 	if failed == 0 {
 		return err
 	}

@@ -151,7 +151,7 @@ func FindOwed(ctx context.Context, st store.Store, filter store.Filter) (all []O
 		if len(found) == 0 {
 			continue
 		}
-		rows, err := st.Matching(ctx, filter)
+		rows, err := st.Matching(ctx, store.CountRequest{Filter: filter})
 		if err != nil {
 			return nil, err
 		}

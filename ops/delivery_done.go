@@ -113,7 +113,7 @@ func (d *Done) readRecord(
 		if batch := record.Filter.Batch; batch != 0 && delivery.Batch != 0 && batch != delivery.Batch {
 			// Either the record is about other deliveries, or this one belongs to several batches or to a nested one.
 			selected := store.Filter{IDs: []int64{delivery.ID}, Batch: batch, Nested: record.Filter.Nested}
-			if n, err := st.Matching(ctx, selected); err != nil {
+			if n, err := st.Matching(ctx, store.CountRequest{Filter: selected}); err != nil {
 				return false, err
 			} else if n == 0 {
 				continue

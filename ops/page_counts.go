@@ -6,7 +6,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/storage/port/hint"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -40,12 +39,8 @@ func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (ma
 		if filter.Batch == 0 && (status == waybill.Succeeded || status == waybill.Cancelled) { // a batch has an index
 			leftOut = above
 		}
-		bounded := hint.With(ctx, func(h *hint.Hints) {
-			h.CountUpTo = countedUpTo + 1
-			h.CountAbove = leftOut
-		})
 		filter.Status = status
-		n, err := st.Matching(bounded, filter)
+		n, err := st.Matching(ctx, store.CountRequest{Filter: filter, UpTo: countedUpTo + 1, Above: leftOut})
 		if err != nil {
 			return nil, typed(err)
 		}

@@ -198,7 +198,7 @@ func TestUnplannedEventsAreWaitingInListsToo(t *testing.T) {
 			p.run(p.billing)()
 		}
 		for state, want := range map[string]int{"waiting": 2, "unplanned": 2, "owed": 2, "retrying": 0, "scheduled": 0} {
-			if n, err := p.tool.Store.Matching(p.Context(), store.Filter{Receiver: "billing", State: state}); n != want || err != nil {
+			if n, err := p.tool.Store.Matching(p.Context(), store.CountRequest{Filter: store.Filter{Receiver: "billing", State: state}}); n != want || err != nil {
 				p.Errorf("%d deliveries are %s, want %d: %v", n, state, want, err)
 			}
 		}

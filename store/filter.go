@@ -72,3 +72,17 @@ type HistoryFilter struct {
 	Receivers []string
 	Limit     int // defaults to 100
 }
+
+// CountRequest says which deliveries to count, and how far.
+type CountRequest struct {
+	Filter Filter // its limit is ignored
+	// UpTo lets the store stop at this number of owed deliveries, and of settled ones. With 0, it counts them all.
+	UpTo int
+
+	// The other fields are for a filter with a settled status.
+
+	// Above lets the store leave out the deliveries up to this id.
+	Above int64
+	// Headers only counts the deliveries whose event has these headers, and lacks the empty ones.
+	Headers map[string]string
+}

@@ -50,7 +50,7 @@ func TestListQuestionAndActionHaveOneSet(t *testing.T) {
 			}
 			total += n
 			poll.Until(b.t, "failed deliveries", func() bool {
-				failed, _ := st.Matching(b.t.Context(), store.Filter{Status: waybill.Failed})
+				failed, _ := st.Matching(b.t.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Failed}})
 				return failed == total
 			})
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
-	"github.com/waybill-go/waybill/internal/storage/port/hint"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -261,13 +260,12 @@ func countByWord(
 ) (map[string]ops.StatusCount, error) {
 	filter.Status, filter.State = "", ""
 	byStatus, err := ops.CountByStatus(ctx, st, filter)
-	bounded := hint.With(ctx, func(h *hint.Hints) { h.CountUpTo = countedUpTo + 1 })
 	counts := map[string]ops.StatusCount{}
 	for _, word := range words {
 		count, isStatus := byStatus[waybill.Status(word)]
 		if !isStatus && err == nil {
 			filter.State = word
-			count.Deliveries, err = st.Matching(bounded, filter)
+			count.Deliveries, err = st.Matching(ctx, store.CountRequest{Filter: filter, UpTo: countedUpTo + 1})
 			count = ops.StatusCount{Deliveries: min(count.Deliveries, countedUpTo), Exact: count.Deliveries <= countedUpTo}
 		}
 		counts[word] = count

@@ -38,9 +38,9 @@ func (c *counting) Processes(ctx context.Context) ([]store.Process, error) {
 	return c.Store.Processes(ctx)
 }
 
-func (c *counting) Matching(ctx context.Context, filter store.Filter) (int, error) {
+func (c *counting) Matching(ctx context.Context, request store.CountRequest) (int, error) {
 	c.reads.Add(1)
-	return c.Store.Matching(ctx, filter)
+	return c.Store.Matching(ctx, request)
 }
 
 // serve replaces the dashboard by one of another store.

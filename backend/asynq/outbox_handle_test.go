@@ -142,7 +142,7 @@ func TestSlotsDoNotWaitForOutcomesButShutdownDoes(t *testing.T) {
 			}
 			time.AfterFunc(time.Second, open)
 			stop()
-			recorded, err := b.store.Matching(t.Context(), store.Filter{Status: waybill.Succeeded})
+			recorded, err := b.store.Matching(t.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Succeeded}})
 			if err != nil || int64(recorded) != runs.Load() {
 				t.Errorf("%d runs and %d outcomes, error %v", runs.Load(), recorded, err)
 			}

@@ -55,11 +55,11 @@ func (b *outboxBundle) startProcess(st store.Store, f *waybill.Flow) (log *diary
 func (b *outboxBundle) awaitSuccesses(st store.Store, want int) {
 	b.Helper()
 	poll.Until(b.T, fmt.Sprint(want, " tasks have succeeded"), func() bool {
-		failed, err := st.Matching(b.Context(), store.Filter{Status: waybill.Failed})
+		failed, err := st.Matching(b.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Failed}})
 		if failed > 0 || err != nil {
 			b.Fatalf("%d tasks are archived: %v", failed, err)
 		}
-		n, err := st.Matching(b.Context(), store.Filter{Status: waybill.Succeeded})
+		n, err := st.Matching(b.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Succeeded}})
 		return err == nil && n == want
 	})
 }

@@ -48,7 +48,7 @@ func TestReadsBesideAHistory(t *testing.T) {
 		{"attempts of a delivery", attempts(store.HistoryFilter{Delivery: 7}), 1},
 		{"attempts of an event", attempts(store.HistoryFilter{Event: 7}), 1},
 		{"failed deliveries that match", func() (int, error) {
-			return s.Matching(t.Context(), store.Filter{Status: waybill.Failed, Since: time.Unix(0, 0)})
+			return s.Matching(t.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Failed, Since: time.Unix(0, 0)}})
 		}, 3},
 	}
 	for range 10 {

@@ -39,7 +39,7 @@ func TestAMovingDeliveryIsFoundOnce(t *testing.T) {
 				t.Errorf("found %d deliveries, want 1: %v", len(found), err)
 				break
 			}
-			matching, err := b.store.Matching(t.Context(), store.Filter{Receiver: "mail"})
+			matching, err := b.store.Matching(t.Context(), store.CountRequest{Filter: store.Filter{Receiver: "mail"}})
 			if err != nil || matching != 1 {
 				t.Errorf("%d deliveries match, want 1: %v", matching, err)
 				break

@@ -162,10 +162,14 @@ func measureScale(b *testing.B, url string) {
 	} {
 		measure(c.name, func() (int, error) { found, err := s.Deliveries(ctx, c.filter); return len(found), err })
 	}
-	measure("match failed", func() (int, error) { return s.Matching(ctx, store.Filter{Status: waybill.Failed}) })
-	measure("match pending", func() (int, error) { return s.Matching(ctx, store.Filter{Status: waybill.Pending}) })
+	measure("match failed", func() (int, error) {
+		return s.Matching(ctx, store.CountRequest{Filter: store.Filter{Status: waybill.Failed}})
+	})
+	measure("match pending", func() (int, error) {
+		return s.Matching(ctx, store.CountRequest{Filter: store.Filter{Status: waybill.Pending}})
+	})
 	measure("match succeeded since 4 days", func() (int, error) {
-		return s.Matching(ctx, store.Filter{Status: waybill.Succeeded, Since: now.Add(-4 * 24 * time.Hour)})
+		return s.Matching(ctx, store.CountRequest{Filter: store.Filter{Status: waybill.Succeeded, Since: now.Add(-4 * 24 * time.Hour)}})
 	})
 	measure("errors", func() (int, error) { found, err := s.Errors(ctx, now.Add(-month)); return len(found), err })
 	measure("history of a delivery", func() (int, error) {

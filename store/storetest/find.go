@@ -61,7 +61,7 @@ var matchingCases = []testCase{
 
 func (b *testBundle) matching(filter store.Filter, want int) {
 	b.Helper()
-	found, err := b.Store.Matching(b.ctx, filter)
+	found, err := b.Store.Matching(b.ctx, store.CountRequest{Filter: filter})
 	equal(b, fmt.Sprintf("matching filter %+v", filter), valueOf(b, found, err), want)
 }
 

@@ -179,7 +179,7 @@ func TestHandlerCancelsItsTask(t *testing.T) {
 		b.mux.HandleFunc("mail", func(context.Context, *asynq.Task) error { return waybill.Cancel(nil) })
 		b.enqueue("mail")
 		b.deliverAfter(0, waybilltest.Delivered{})
-		cancelled, err := b.store.Matching(b.Context(), store.Filter{Status: waybill.Cancelled})
+		cancelled, err := b.store.Matching(b.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Cancelled}})
 		b.equal(nil, err)
 		b.equal(1, cancelled)
 		b.equal(0, b.errors)

@@ -89,12 +89,12 @@ func (m *model) Counts(context.Context) ([]store.Count, error) {
 	}, nil
 }
 
-func (m *model) Matching(_ context.Context, f store.Filter) (int, error) {
+func (m *model) Matching(_ context.Context, request store.CountRequest) (int, error) {
 	rate := m.arrivals
 	if m.overload {
 		rate = 2 * speed
 	}
-	return int(rate * f.DueBefore.Sub(f.Since).Seconds()), nil
+	return int(rate * request.Filter.DueBefore.Sub(request.Filter.Since).Seconds()), nil
 }
 
 func (m *model) Processes(context.Context) (all []store.Process, err error) {

@@ -53,8 +53,10 @@ func (s *traffic) Counts(context.Context) ([]store.Count, error) {
 	}, nil
 }
 
-func (s *traffic) Matching(_ context.Context, f store.Filter) (int, error) {
-	return len(Where(s.due, func(due time.Time) bool { return !due.Before(f.Since) && due.Before(f.DueBefore) })), nil
+func (s *traffic) Matching(_ context.Context, request store.CountRequest) (int, error) {
+	return len(Where(s.due, func(due time.Time) bool {
+		return !due.Before(request.Filter.Since) && due.Before(request.Filter.DueBefore)
+	})), nil
 }
 
 func TestTrendOfAYoungBacklog(t *testing.T) {

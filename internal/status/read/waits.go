@@ -88,7 +88,7 @@ func (b *Backlog) readHeld(ctx context.Context, st store.Store, r *Receiver) err
 	if due > w.Held {
 		// This counts the old deliveries, because new ones come and go between two reads.
 		filter := store.Filter{Receiver: r.Key, Status: waybill.Pending, DueBefore: b.At.Add(-RestartTime)}
-		old, err := st.Matching(ctx, filter)
+		old, err := st.Matching(ctx, store.CountRequest{Filter: filter})
 		if err != nil || int64(old)-r.inBackoff > w.Held {
 			return err
 		}

@@ -126,7 +126,7 @@ func (c *crashLoop) awaitSuccesses(want int) {
 		if fix := c.advice("lost_runs"); fix != "" {
 			c.follow(fix)
 		}
-		n, err := c.store.Matching(c.Context(), store.Filter{Status: waybill.Succeeded})
+		n, err := c.store.Matching(c.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Succeeded}})
 		c.must(err)
 		return n == want
 	})

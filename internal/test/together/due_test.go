@@ -93,7 +93,7 @@ func TestCancelOfScheduledWorkLeavesASubscribersDueWork(t *testing.T) {
 		stop()
 		s.fire(s.open(s.receiver("review", "placed", func(r *waybill.Receiver) { r.Delay = time.Hour })), "placed", "a1", "a2", "a3")
 		for state, want := range map[string]int{"unplanned": 3, "scheduled": 3, "waiting": 3, "retrying": 0, stored.Owed: 6} {
-			if n := must(s.tool.Matching(s.Context(), store.Filter{State: state}))(s); n != want {
+			if n := must(s.tool.Matching(s.Context(), store.CountRequest{Filter: store.Filter{State: state}}))(s); n != want {
 				s.Errorf("%d deliveries are %s, want %d", n, state, want)
 			}
 		}

@@ -229,7 +229,7 @@ func (b *testBundle) runUntil(st store.Store, done func() bool) {
 }
 
 func (b *testBundle) count(st store.Store, status waybill.Status) int {
-	n, err := st.Matching(b.Context(), store.Filter{Status: status})
+	n, err := st.Matching(b.Context(), store.CountRequest{Filter: store.Filter{Status: status}})
 	b.must(err)
 	return n
 }

@@ -80,7 +80,7 @@ func TestDeferralReleasesTheQueuedRowsOfItsKey(t *testing.T) {
 		b.claims("a1 a2 a3 b1")
 		b.end("a1", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Postpone: time.Minute})
 		b.claims("")
-		if queued := must(b.store.Matching(b.Context(), store.Filter{Status: waybill.Queued}))(b.T); queued != 1 {
+		if queued := must(b.store.Matching(b.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Queued}}))(b.T); queued != 1 {
 			b.Fatalf("%d rows are queued, want only that of the other key", queued)
 		}
 		b.db.Advance(time.Minute)

@@ -218,7 +218,7 @@ func TestShareFollowsTheSpeedOfAKey(t *testing.T) {
 		b.take(claimed[0]) // it hangs
 		clock.StopClock(now.Add(time.Minute))
 		b.claims("")
-		if queued := must(b.store.Matching(t.Context(), store.Filter{Status: waybill.Queued}))(t); queued != 2 {
+		if queued := must(b.store.Matching(t.Context(), store.CountRequest{Filter: store.Filter{Status: waybill.Queued}}))(t); queued != 2 {
 			t.Errorf("%d rows stay queued, want the 2 that fit the share", queued)
 		}
 	})
