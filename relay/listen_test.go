@@ -20,7 +20,9 @@ type pooledStore struct {
 	claims atomic.Int64
 }
 
-func (*pooledStore) Listen(context.Context, string, func()) error { return store.ErrNoNotifications }
+func (*pooledStore) Listen(context.Context, store.ListenRequest) error {
+	return store.ErrNoNotifications
+}
 
 func (s *pooledStore) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
 	s.claims.Add(1)

@@ -26,9 +26,9 @@ type silentStore struct {
 	notify chan func()
 }
 
-func (s *silentStore) Listen(ctx context.Context, _ string, notify func()) error {
-	notify()
-	s.notify <- notify
+func (s *silentStore) Listen(ctx context.Context, request store.ListenRequest) error {
+	request.Notify()
+	s.notify <- request.Notify
 	<-ctx.Done()
 	return nil
 }

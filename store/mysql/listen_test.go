@@ -18,7 +18,9 @@ func (s *shop) listen() (notifications func() int64) {
 	var count atomic.Int64
 	ctx, stop := context.WithCancel(s.ctx)
 	ended := make(chan error, 1)
-	go func() { ended <- s.store.Listen(ctx, waybill.DefaultLane, func() { count.Add(1) }) }()
+	go func() {
+		ended <- s.store.Listen(ctx, store.ListenRequest{Lane: waybill.DefaultLane, Notify: func() { count.Add(1) }})
+	}()
 	s.Cleanup(func() {
 		stop()
 		s.must(<-ended)

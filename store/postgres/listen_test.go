@@ -33,7 +33,9 @@ func listen(t *testing.T, s *Store, lane string) *listening {
 	l := &listening{t, make(chan struct{}, 1000), make(chan error, 1)}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { l.ended <- s.Listen(ctx, lane, func() { l.notified <- struct{}{} }) })
+	running.Go(func() {
+		l.ended <- s.Listen(ctx, store.ListenRequest{Lane: lane, Notify: func() { l.notified <- struct{}{} }})
+	})
 	t.Cleanup(func() { cancel(); running.Wait() })
 	l.wait("at the start")
 	return l

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
@@ -20,7 +21,9 @@ func listen(t *testing.T, st *sqlite.Store, lane string) <-chan struct{} {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	notified, ended := make(chan struct{}, 100), make(chan error, 1)
-	go func() { ended <- st.Listen(ctx, lane, func() { notified <- struct{}{} }) }()
+	go func() {
+		ended <- st.Listen(ctx, store.ListenRequest{Lane: lane, Notify: func() { notified <- struct{}{} }})
+	}()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-ended; err != nil {
@@ -133,7 +136,7 @@ func TestListenReportsThatItCannotWork(t *testing.T) {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		if err := st.Listen(t.Context(), "default", func() { t.Error("notified") }); err == nil {
+		if err := st.Listen(t.Context(), store.ListenRequest{Lane: "default", Notify: func() { t.Error("notified") }}); err == nil {
 			t.Error("no error")
 		}
 	})
@@ -147,7 +150,7 @@ func TestNotifyAndItsInterval(t *testing.T) {
 		waybill.On(reg, "mail.receipt", sendReceipt)
 		st, other := sqlitetest.File(t, path, reg, sqlite.Options{NotifyInterval: time.Minute}), sqlitetest.File(t, path, reg)
 		var notified atomic.Int64
-		go st.Listen(t.Context(), waybill.DefaultLane, func() { notified.Add(1) })
+		go st.Listen(t.Context(), store.ListenRequest{Lane: waybill.DefaultLane, Notify: func() { notified.Add(1) }})
 		expect := func(what string, want int64, err error) {
 			t.Helper()
 			time.Sleep(time.Second)

@@ -23,7 +23,7 @@ func (b *testBundle) listen(lane string) *listener {
 	l := &listener{notified: make(chan struct{}, 100), ended: make(chan error, 1), stop: cancel}
 	go func() {
 		defer close(l.ended)
-		l.ended <- b.Store.Listen(ctx, lane, func() { l.notified <- struct{}{} })
+		l.ended <- b.Store.Listen(ctx, store.ListenRequest{Lane: lane, Notify: func() { l.notified <- struct{}{} }})
 	}()
 	b.Cleanup(func() {
 		cancel()

@@ -77,7 +77,7 @@ func TestPollFindsRowsThroughAWrappedStore(t *testing.T) {
 // pollOnly is a wrapped store that gets no notifications.
 type pollOnly struct{ store.Store }
 
-func (pollOnly) Listen(context.Context, string, func()) error { return store.ErrNoNotifications }
+func (pollOnly) Listen(context.Context, store.ListenRequest) error { return store.ErrNoNotifications }
 
 // SQLite needs no statement for it, because its store watches the file.
 func TestNotificationStartsARowBeforeThePoll(t *testing.T) {

@@ -37,7 +37,8 @@ func (b *Backlog) readTrend(ctx context.Context, st store.Store, r *Receiver) er
 	var arrived [2]float64
 	for i := range arrived {
 		end := b.At.Add(-time.Duration(i) * third)
-		n, err := st.Matching(ctx, store.CountRequest{Filter: store.Filter{Receiver: r.Key, State: stored.Owed, Since: end.Add(-third), DueBefore: end}})
+		filter := store.Filter{Receiver: r.Key, State: stored.Owed, Since: end.Add(-third), DueBefore: end}
+		n, err := st.Matching(ctx, store.CountRequest{Filter: filter})
 		if err != nil {
 			return err
 		}

@@ -13,14 +13,14 @@ type listener struct {
 	broken chan error
 }
 
-func (s *Store) Listen(ctx context.Context, lane string, notify func()) error {
-	if err := s.call(ctx, &s.before, "Listen", lane); err != nil {
+func (s *Store) Listen(ctx context.Context, request store.ListenRequest) error {
+	if err := s.call(ctx, &s.before, "Listen", request.Lane); err != nil {
 		return err
 	}
 	if s.tx != nil {
 		return store.ErrNoNotifications
 	}
-	l := &listener{lane: lane, signal: make(chan struct{}, 1), broken: make(chan error, 1)}
+	l := &listener{lane: request.Lane, signal: make(chan struct{}, 1), broken: make(chan error, 1)}
 	s.db.mu.Lock()
 	s.db.listeners[l] = true
 	s.db.mu.Unlock()
@@ -29,7 +29,7 @@ func (s *Store) Listen(ctx context.Context, lane string, notify func()) error {
 		delete(s.db.listeners, l)
 		s.db.mu.Unlock()
 	}()
-	notify()
+	request.Notify()
 	for {
 		select {
 		case <-ctx.Done():
@@ -37,7 +37,7 @@ func (s *Store) Listen(ctx context.Context, lane string, notify func()) error {
 		case err := <-l.broken:
 			return err
 		case <-l.signal:
-			notify()
+			request.Notify()
 		}
 	}
 }

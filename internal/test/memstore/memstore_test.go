@@ -90,7 +90,7 @@ func TestHooks(t *testing.T) {
 
 func TestStopListening(t *testing.T) {
 	st := newStore()
-	err := st.Listen(t.Context(), waybill.DefaultLane, func() { st.StopListening(errDown) })
+	err := st.Listen(t.Context(), store.ListenRequest{Lane: waybill.DefaultLane, Notify: func() { st.StopListening(errDown) }})
 	if !errors.Is(err, errDown) {
 		t.Fatalf("got error %v, want %v", err, errDown)
 	}

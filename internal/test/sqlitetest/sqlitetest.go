@@ -127,7 +127,7 @@ type fewPolls struct {
 	wait time.Duration
 }
 
-func (fewPolls) Listen(context.Context, string, func()) error { return store.ErrNoNotifications }
+func (fewPolls) Listen(context.Context, store.ListenRequest) error { return store.ErrNoNotifications }
 
 func (s fewPolls) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
 	claimed, err := s.Store.Claim(ctx, request)
