@@ -3,8 +3,6 @@ package waybill
 import (
 	"fmt"
 	"time"
-
-	"github.com/waybill-go/waybill/internal/base/leasesource"
 )
 
 // SetDefaultLease sets the lease of all receivers that don't have an [Options.Lease], whether you declare them before or
@@ -28,17 +26,27 @@ func (r *Registry) SetDefaultLease(lease time.Duration) {
 }
 
 func (r *Registry) applyDefaultLease(receiver *Receiver) {
-	if r.defaultLease != 0 && receiver.leaseSource != leasesource.Fixed {
-		receiver.Lease, receiver.leaseSource = r.defaultLease, leasesource.Registry
+	if r.defaultLease != 0 && receiver.leaseSource != FixedLease {
+		receiver.Lease, receiver.leaseSource = r.defaultLease, RegistryLease
 	}
 }
 
-type leaseSource = leasesource.Source
+// LeaseSource says who has chosen the length of a receiver's lease.
+type LeaseSource int
+
+const (
+	FixedLease    LeaseSource = iota // the receiver has declared it, or runs in a transaction
+	BuiltInLease                     // nobody has chosen it
+	RegistryLease                    // the program has called Registry.SetDefaultLease
+)
+
+// LeaseSource tells you where the lease of a receiver in a registry comes from.
+func (r *Receiver) LeaseSource() LeaseSource { return r.leaseSource }
 
 // declaredLeaseSource is for a receiver that doesn't have its defaults yet.
-func (r *Receiver) declaredLeaseSource() leaseSource {
+func (r *Receiver) declaredLeaseSource() LeaseSource {
 	if r.Lease != 0 || r.RunTx != nil {
-		return leasesource.Fixed
+		return FixedLease
 	}
-	return leasesource.BuiltIn
+	return BuiltInLease
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/leasesource"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
 	"github.com/waybill-go/waybill/internal/planner/replay"
@@ -78,7 +77,7 @@ func receiversOf(m ops.Measurement, declared *waybill.Registry, since time.Time)
 		r.Receiver, r.recoversQuickly = key, m.QuickRecovery
 		if own := declared.Receiver(key); own != nil {
 			r.Declared, r.declaredTimeout = own.Lease.Seconds(), own.Timeout.Seconds()
-			r.hasDefaultLease = leasesource.Of(own) == leasesource.Registry
+			r.hasDefaultLease = own.LeaseSource() == waybill.RegistryLease
 		}
 		r.advise()
 		all = append(all, r)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/limit"
-	"github.com/waybill-go/waybill/internal/base/programs"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/flow"
 )
@@ -32,7 +31,7 @@ func BuildDigest(registry *waybill.Registry) string {
 			options.Timeout = 0
 		}
 		options.Lease = 0
-		return optionsText(options) + programs.Of(registry, receiver.Key)
+		return optionsText(options) + receiver.Command
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/keyed"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -25,7 +24,7 @@ const (
 // can't read them, it still returns the declared ones.
 func (o *Overview) scheduleKeys(ctx context.Context, st store.Store) (map[string]schedule.KeySummary, error) {
 	byName := map[string]schedule.KeySummary{}
-	declared := keyed.Names(o.Registry)
+	declared := schedule.KeyedNames(o.Registry)
 	for _, process := range o.Processes {
 		if process.Queue != nil {
 			declared = append(declared, process.Queue.KeyedSchedules...)
@@ -65,7 +64,7 @@ func (o *Overview) keyedSchedule(row schedule.Row, keys schedule.KeySummary) Sch
 		}
 	}
 	s.Relays = len(SortedSet(relays))
-	s.Declared = s.Relays > 0 || keyed.Has(o.Registry, s.Name)
+	s.Declared = s.Relays > 0 || schedule.IsKeyed(o.Registry, s.Name)
 	if s.Paused {
 		s.IsBehind = false
 		return s
