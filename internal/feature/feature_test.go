@@ -49,11 +49,6 @@ func TestEveryFeatureIsComplete(t *testing.T) {
 		if strings.Contains(source, "plug.Feature{") && !strings.Contains(list, "\t"+name+".Plug,") {
 			t.Errorf("add %s.Plug to the list in internal/feature/feature.go", name)
 		}
-		for _, database := range []string{"Postgres", "MySQL", "SQLite"} {
-			if strings.Contains(source, "sqldb.Feature[") && !strings.Contains(source, ".Add(sqldb."+database) {
-				t.Errorf("package %s has no SQL for %s: add it in sql_%s.go", name, database, strings.ToLower(database))
-			}
-		}
 	}
 }
 

@@ -2,13 +2,7 @@ package taskrows
 
 import (
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
-
-func init() {
-	feature.Add(sqldb.Postgres, &postgres)
-	uniqueKeys.Add(sqldb.Postgres, &postgresKeys)
-}
 
 var postgres = statements{
 	find: `

@@ -2,13 +2,7 @@ package taskrows
 
 import (
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
-
-func init() {
-	feature.Add(sqldb.SQLite, &sqlite)
-	uniqueKeys.Add(sqldb.SQLite, &sqliteKeys)
-}
 
 var sqlite = statements{
 	find: `

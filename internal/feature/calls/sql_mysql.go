@@ -2,8 +2,6 @@ package calls
 
 import "github.com/waybill-go/waybill/internal/storage/sqldb"
 
-func init() { feature.Add(sqldb.MySQL, mysql.statements()) }
-
 var mysql = dialect{
 	delivery: `waybill_delivery`, event: `waybill_event`, now: `@now`,
 	byDue:      ` FORCE INDEX (by_due)`,

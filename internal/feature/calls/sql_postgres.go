@@ -2,8 +2,6 @@ package calls
 
 import "github.com/waybill-go/waybill/internal/storage/sqldb"
 
-func init() { feature.Add(sqldb.Postgres, postgres.statements()) }
-
 var postgres = dialect{
 	delivery: `waybill.delivery`, event: `waybill.event`, now: `now()`,
 	// With available_at = @key, the planner could read the rows of all keys by the primary key.

@@ -2,8 +2,6 @@ package calls
 
 import "github.com/waybill-go/waybill/internal/storage/sqldb"
 
-func init() { feature.Add(sqldb.SQLite, sqlite.statements()) }
-
 var sqlite = dialect{
 	delivery: `waybill_delivery`, event: `waybill_event`, now: `@now`,
 	byDue:      ` INDEXED BY waybill_delivery_due`,

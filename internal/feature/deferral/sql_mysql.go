@@ -5,8 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
-func init() { feature.Add(sqldb.MySQL, mysql.statements()) }
-
 // For mysqlUnindexed, see stopsAtItsEnd in package store/mysql.
 const mysqlUnindexed = `max_attempts >= 0`
 

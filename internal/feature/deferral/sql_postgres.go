@@ -5,8 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
-func init() { feature.Add(sqldb.Postgres, postgres.statements()) }
-
 var postgres = dialect{
 	pending:     `waybill.delivery WHERE status = 'pending'`,
 	retrying:    `waybill.delivery WHERE status = 'pending' AND last_error <> ''`,

@@ -5,8 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
-func init() { feature.Add(sqldb.SQLite, sqlite.statements()) }
-
 var sqlite = dialect{
 	pending:     `waybill_delivery INDEXED BY waybill_delivery_due WHERE status = 'pending'`,
 	retrying:    `waybill_delivery INDEXED BY waybill_delivery_retrying WHERE status = 'pending' AND last_error <> ''`,

@@ -5,8 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
-func init() { feature.Add(sqldb.MySQL, &mysql) }
-
 // No trigger sets a retry_at here, so a row has failed if it has one.
 var mysql = statements{
 	// These are probes, because the store's watch already sends most of the statements of an idle process.

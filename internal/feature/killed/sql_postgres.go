@@ -1,9 +1,5 @@
 package killed
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { feature.Add(sqldb.Postgres, &postgres) }
-
 var postgres = statements{
 	lowerLostRuns: `
 UPDATE waybill.delivery SET starts = attempts + @lost::integer

@@ -1,9 +1,5 @@
 package leftover
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { feature.Add(sqldb.SQLite, &sqlite) }
-
 var sqlite = statements{
 	prefix: `waybill_`,
 	failed: `waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL`,

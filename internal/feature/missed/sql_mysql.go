@@ -5,8 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-func init() { feature.Add(sqldb.MySQL, &mysql) }
-
 const (
 	mysqlNewestEvent = `SELECT COALESCE(max(id), 0) FROM waybill_event`
 	mysqlEventIDs    = `SELECT id FROM waybill_event FORCE INDEX (PRIMARY) WHERE id > @after AND id <= @until ORDER BY id LIMIT @n`

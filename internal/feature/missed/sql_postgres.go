@@ -5,8 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-func init() { feature.Add(sqldb.Postgres, &Postgres) }
-
 const (
 	// The sequence also shows events that are not committed or are deleted. Its value is null before its first use.
 	postgresDrawnEvent = `COALESCE(pg_sequence_last_value(/*name*/'waybill.event_id_seq'), 0)`

@@ -5,8 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-func init() { feature.Add(sqldb.SQLite, &SQLite) }
-
 const (
 	sqliteNewestEvent = `SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = /*name*/'waybill_event'), 0)`
 	sqliteWatches     = `SELECT receiver, kind, event, names, checked_id FROM waybill_watch`

@@ -1,9 +1,5 @@
 package sample
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { feature.Add(sqldb.MySQL, &mysql) }
-
 var mysql = statements{
 	lastSamples: lastSamplesSQL(`waybill_tally`, `waybill_history`, `@now`),
 	count:       countSQL(`waybill_history`, ` FORCE INDEX (PRIMARY)`, ` FORCE INDEX (by_delivery)`),

@@ -1,9 +1,5 @@
 package sample
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { feature.Add(sqldb.Postgres, &postgres) }
-
 var postgres = statements{
 	lastSamples: lastSamplesSQL(`waybill.tally`, `waybill.history`, `now()`),
 	count:       countSQL(`waybill.history`, ``, ``),

@@ -1,9 +1,5 @@
 package sample
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { feature.Add(sqldb.SQLite, &sqlite) }
-
 var sqlite = statements{
 	lastSamples: lastSamplesSQL(`waybill_tally`, `waybill_history`, `@now`),
 	count:       countSQL(`waybill_history`, ` NOT INDEXED`, ` INDEXED BY waybill_history_delivery`),

@@ -1,9 +1,5 @@
 package schedule
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { listFeature.Add(sqldb.MySQL, &listMySQL) }
-
 const (
 	mysqlKeyPage = mysqlKey + ` > @after ORDER BY ` + mysqlKey + ` LIMIT @limit`
 

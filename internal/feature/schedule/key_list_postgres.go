@@ -1,9 +1,5 @@
 package schedule
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { listFeature.Add(sqldb.Postgres, &listPostgres) }
-
 const (
 	postgresKeyPage = ` key > @after::text ORDER BY key LIMIT @limit::integer`
 

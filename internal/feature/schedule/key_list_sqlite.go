@@ -1,9 +1,5 @@
 package schedule
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { listFeature.Add(sqldb.SQLite, &listSQLite) }
-
 const (
 	sqliteKeyPage = ` key > @after ORDER BY key LIMIT @limit`
 

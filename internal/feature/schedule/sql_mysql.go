@@ -1,9 +1,5 @@
 package schedule
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { feature.Add(sqldb.MySQL, &mysql) }
-
 const mysqlSelect = `SELECT @now, ` + columns + `
   FROM (SELECT 1) AS one LEFT JOIN waybill_schedule`
 

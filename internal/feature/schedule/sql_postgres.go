@@ -6,8 +6,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
-func init() { feature.Add(sqldb.Postgres, &postgres) }
-
 const postgresSelect = `SELECT now(), ` + columns + `
   FROM (SELECT) AS one LEFT JOIN waybill.schedule`
 

@@ -1,9 +1,5 @@
 package schedule
 
-import "github.com/waybill-go/waybill/internal/storage/sqldb"
-
-func init() { feature.Add(sqldb.SQLite, &sqlite) }
-
 const sqliteSelect = `SELECT @now, ` + columns + `
   FROM (SELECT 1) LEFT JOIN waybill_schedule`
 

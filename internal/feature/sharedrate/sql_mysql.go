@@ -10,8 +10,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-func init() { feature.Add(sqldb.MySQL, &mysql) }
-
 // The store writes a parameter that begins with @receiver into the text, which saves each statement a round trip.
 var mysql = statements{
 	read: func(name string, keys []stored.Key) sqldb.Statement {

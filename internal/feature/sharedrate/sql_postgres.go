@@ -9,8 +9,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
-func init() { feature.Add(sqldb.Postgres, &postgres) }
-
 // PostgresLock tries to take the lock of @name. The table's OID separates it from other namespaces and other locks.
 const PostgresLock = `
 SELECT pg_try_advisory_xact_lock(/*name*/'waybill.shared_rate'::regclass::oid::integer, hashtext(@name::text))`

@@ -8,8 +8,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
-func init() { feature.Add(sqldb.SQLite, &sqlite) }
-
 var sqlite = statements{
 	read: func(name string, keys []stored.Key) sqldb.Statement {
 		numbers := make([]int64, len(keys))

@@ -11,8 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
-func init() { feature.Add(sqldb.MySQL, &mysql) }
-
 // KnownInMySQLFor is how long Fire uses the subscriptions that it has read: see store/mysql/fire_subscribers.go.
 const KnownInMySQLFor = 100 * time.Millisecond
 

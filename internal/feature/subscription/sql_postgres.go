@@ -6,8 +6,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
-func init() { feature.Add(sqldb.Postgres, &postgres) }
-
 var postgres = statements{
 	all: `SELECT ` + columns + ` FROM waybill.subscription ORDER BY receiver COLLATE "C"`,
 	write: `

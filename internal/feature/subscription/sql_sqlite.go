@@ -7,8 +7,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
-func init() { feature.Add(sqldb.SQLite, &sqlite) }
-
 var sqlite = statements{
 	all: `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
 	write: `

@@ -12,21 +12,19 @@ import (
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
-var third = &sqldb.Dialect{Name: "ThirdDB"}
-
 func TestAForgottenStatementIsFoundAtOnce(t *testing.T) {
 	type statements struct {
 		read, write string
 		lock        string `sql:"optional"`
 	}
-	feature := sqldb.Feature[statements]{Name: "notes"}
-	feature.Add(sqldb.SQLite, &statements{read: "SELECT", write: "INSERT"})
+	complete := &statements{read: "SELECT", write: "INSERT"}
+	sqldb.NewFeature("notes", complete, complete, complete)
 	defer func() {
-		if got := fmt.Sprint(recover()); got != "the SQL of notes for ThirdDB lacks the statement write" {
+		if got := fmt.Sprint(recover()); got != "the SQL of notes for MySQL lacks the statement write" {
 			t.Error(got)
 		}
 	}()
-	feature.Add(third, &statements{read: "SELECT", lock: "LOCK"})
+	sqldb.NewFeature("notes", complete, &statements{read: "SELECT", lock: "LOCK"}, complete)
 }
 
 func TestNamespaceMayBeginWithTheDefaultOne(t *testing.T) {

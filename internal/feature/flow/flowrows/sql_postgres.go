@@ -2,10 +2,7 @@ package flowrows
 
 import (
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
-
-func init() { feature.Add(sqldb.Postgres, &postgres) }
 
 var postgres = statements{
 	now:      `SELECT now()`,
