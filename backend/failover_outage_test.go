@@ -89,7 +89,7 @@ func TestOnlyWorkersLoseTheFirstQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reg := waybill.NewRegistry()
 		reg.Add(waybill.Receiver{Key: "r", Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-		st, log := memstore.New(reg), slog.New(slog.DiscardHandler)
+		st, log := memstore.New(t, reg), slog.New(slog.DiscardHandler)
 		first, second := &link{messages: make(chan waybill.Message, 100)}, &link{messages: make(chan waybill.Message, 100)}
 		ofWorker, options := &link{messages: first.messages}, backend.FailoverOptions{Logger: log}
 		r, _ := relay.New(relay.Config{Store: st, Backend: backend.Failover(first, second, options), Logger: log})

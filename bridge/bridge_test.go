@@ -50,7 +50,7 @@ func setup(t *testing.T) *testBundle {
 		t.Fatal(err)
 	}
 	logger, log := logtest.New()
-	return &testBundle{store: memstore.New(reg), queue: &queue{Queue: local.New(), messages: map[string]int{}}, log: log, opts: bridge.Options{Logger: logger}}
+	return &testBundle{store: memstore.New(t, reg), queue: &queue{Queue: local.New(), messages: map[string]int{}}, log: log, opts: bridge.Options{Logger: logger}}
 }
 
 // queue counts the messages of each queue. Consume returns failure, if it is set.
@@ -130,7 +130,7 @@ func TestRunsLongerThanTheQueueLease(t *testing.T) {
 			time.Sleep(10 * time.Minute)
 			return nil
 		}})
-		b.store, b.opts.Slots = memstore.New(reg), 5
+		b.store, b.opts.Slots = memstore.New(t, reg), 5
 		b.opts.WorkerHooks.Refused = func(waybill.Taken, time.Duration) { refused.Add(1) }
 		if _, err := b.store.FireAll(t.Context(), slices.Repeat([]any{waybill.Event{Name: "month.ended", Payload: []byte(`{}`)}}, 50)...); err != nil {
 			t.Fatal(err)
@@ -166,7 +166,7 @@ func TestAnotherProcessHelps(t *testing.T) {
 				return ctx.Err()
 			}
 		}})
-		b.store, b.opts.Slots = memstore.New(reg), 5
+		b.store, b.opts.Slots = memstore.New(t, reg), 5
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error, 2)
 		start := func() { ended <- bridge.Run(ctx, b.store, local.New(), b.opts) }

@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/memstore"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -20,13 +18,13 @@ func TestNewChecksTheConfiguration(t *testing.T) {
 	reg.AddLane("mail", waybill.LaneOptions{QueueLease: 20 * time.Second})
 	broken := waybill.NewRegistry()
 	broken.AddLane("MAIL", waybill.LaneOptions{})
-	st, queue := memstore.New(reg), &testQueue{}
+	st, queue := memstore.New(t, reg), &testQueue{}
 	for want, config := range map[string]Config{
 		"Config.Store and Config.Backend are required":           {Store: st},
 		`lane "maill" is not declared: use one of default, mail`: {Store: st, Backend: queue, Lane: "maill"},
 		"is negative": {Store: st, Backend: queue, BatchSize: -1},
 		"the longest wait 6s is more than a quarter of the queue lease": {Store: st, Backend: queue, Lane: "mail", MaxWait: 6 * time.Second},
-		`lane "MAIL"`: {Store: memstore.New(broken), Backend: queue},
+		`lane "MAIL"`: {Store: memstore.New(t, broken), Backend: queue},
 	} {
 		if _, err := New(config); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("New returned %v, want an error with %q", err, want)
@@ -36,34 +34,6 @@ func TestNewChecksTheConfiguration(t *testing.T) {
 	second, err2 := New(Config{Store: st, Backend: queue, ID: "pod-7"})
 	if err != nil || err2 != nil || first.ID() == second.ID() {
 		t.Errorf("two relays have the id %s (%v, %v)", first.ID(), err, err2)
-	}
-}
-
-func TestOwnStoreRefusesOrderAndLimits(t *testing.T) {
-	t.Parallel()
-	key := func(*waybill.Registry, *waybill.Event) (string, error) { return "all", nil }
-	for name, test := range map[string]struct {
-		flow    waybill.Flow
-		refused bool
-	}{
-		"order":         {waybill.Flow{Key: key, Ordered: true}, true},
-		"limit":         {waybill.Flow{Limit: waybill.Limit{Concurrency: 1}}, true},
-		"limit per key": {waybill.Flow{Key: key, PerKey: waybill.Limit{Rate: 1}}, true},
-		"only a key":    {waybill.Flow{Key: key}, false},
-	} {
-		bubble.Run(t, name, func(t *testing.T) {
-			reg := waybill.NewRegistry()
-			run := func(context.Context, *waybill.Delivery) error { return nil }
-			reg.Add(waybill.Receiver{Key: "ledger", Event: "*", Run: run, Options: waybill.Options{Flow: &test.flow}})
-			_, err := New(Config{Store: memstore.New(reg), Backend: &testQueue{}})
-			if (err != nil) != test.refused || (err != nil && !strings.Contains(err.Error(), `receiver "ledger" has order or a limit`)) {
-				t.Errorf("in a program's own store: %v", err)
-			}
-			wrapped := struct{ store.Store }{sqlitetest.Memory(t, reg)}
-			if _, err := New(Config{Store: wrapped, Backend: &testQueue{}}); err != nil {
-				t.Errorf("in a wrapped store: %v", err)
-			}
-		})
 	}
 }
 

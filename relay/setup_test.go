@@ -55,7 +55,7 @@ func test(t *testing.T, f func(b *testBundle)) {
 			reg.AddLane(lane, waybill.LaneOptions{QueueLease: time.Minute})
 		}
 		b := &testBundle{
-			T: t, store: memstore.New(reg), queue: &testQueue{signal: make(chan struct{}, 1)},
+			T: t, store: memstore.New(t, reg), queue: &testQueue{signal: make(chan struct{}, 1)},
 			calls: map[string][]time.Time{}, on: map[string]func(context.Context, any) error{}, after: map[string]func() error{},
 		}
 		b.store.Before(func(ctx context.Context, method string, request any) error {

@@ -239,9 +239,6 @@ func statusOf(err error) int {
 		}
 		return http.StatusBadRequest
 	}
-	if errors.Is(err, errors.ErrUnsupported) { // another try would not help
-		return http.StatusBadRequest
-	}
 	return http.StatusServiceUnavailable // usually the database does not answer
 }
 

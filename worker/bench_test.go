@@ -51,7 +51,7 @@ func BenchmarkWorker(b *testing.B) {
 			b.Run(fmt.Sprintf("commit=%s/slots=%d", commit, slots), func(b *testing.B) {
 				reg := waybill.NewRegistry()
 				reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: succeed})
-				st, q := &fastStore{Store: memstore.New(reg), commit: commit}, newQueue()
+				st, q := &fastStore{Store: memstore.New(b, reg), commit: commit}, newQueue()
 				ctx, cancel := context.WithCancel(b.Context())
 				var acked atomic.Int64
 				w, err := worker.New(worker.Config{

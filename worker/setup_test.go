@@ -58,7 +58,7 @@ func setupWith(t *testing.T, reg *waybill.Registry) *testBundle {
 		t.Fatal(err)
 	}
 	logger, log := logtest.New()
-	b := &testBundle{T: t, store: memstore.New(reg), queue: newQueue(), log: log}
+	b := &testBundle{T: t, store: memstore.New(t, reg), queue: newQueue(), log: log}
 	b.config = worker.Config{Store: b.store, Backend: b.queue, Logger: logger, Hooks: worker.Hooks{
 		Taken:    func(*waybill.Delivery, time.Duration) { b.count(&b.taken) },
 		Refused:  func(refused waybill.Taken, _ time.Duration) { appendTo(b, &b.refused, refused) },

@@ -23,7 +23,7 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 	}
 	wrong := waybill.NewRegistry()
 	wrong.Add(waybill.Receiver{Key: "both", Event: "*"})
-	plain := memstore.New(waybill.NewRegistry(), memstore.Options{MaxConns: 1})
+	plain := memstore.New(t, waybill.NewRegistry(), memstore.Options{MaxConns: 1})
 	for _, c := range []struct {
 		name   string
 		config worker.Config
@@ -34,10 +34,10 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 		{"negative drain", worker.Config{Store: plain, Drain: -time.Second}, "a drain of -1s is negative"},
 		{"nil middleware", worker.Config{Store: plain, Middleware: []worker.Middleware{nil}}, "a middleware is nil"},
 		{"unknown lane", worker.Config{Store: plain, Lanes: []string{"mail"}}, `lane "mail" is not declared: the lanes are default`},
-		{"wrong declarations", worker.Config{Store: memstore.New(wrong)}, `receiver "both"`},
-		{"transactions of another store", worker.Config{Store: memstore.New(transactional("pgx.Tx"))},
+		{"wrong declarations", worker.Config{Store: memstore.New(t, wrong)}, `receiver "both"`},
+		{"transactions of another store", worker.Config{Store: memstore.New(t, transactional("pgx.Tx"))},
 			`receiver "stock" needs a transaction of type pgx.Tx: the store has *memstore.Tx`},
-		{"too few connections", worker.Config{Store: memstore.New(transactional(memstore.TxType), memstore.Options{MaxConns: 4}), Slots: 4},
+		{"too few connections", worker.Config{Store: memstore.New(t, transactional(memstore.TxType), memstore.Options{MaxConns: 4}), Slots: 4},
 			"4 slots need 5 connections, and the store has 4"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 	for name, config := range map[string]worker.Config{
 		"plain receivers with one connection": {Store: plain},
 		"transactions with enough connections": {
-			Store: memstore.New(transactional(memstore.TxType), memstore.Options{MaxConns: 5}), Slots: 4,
+			Store: memstore.New(t, transactional(memstore.TxType), memstore.Options{MaxConns: 5}), Slots: 4,
 		},
 	} {
 		if _, err := worker.New(config); err != nil {
@@ -60,7 +60,7 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 
 func TestWorkersWithOneNameHaveDifferentIDs(t *testing.T) {
 	t.Parallel()
-	config := worker.Config{Store: memstore.New(waybill.NewRegistry()), ID: "pod-7"}
+	config := worker.Config{Store: memstore.New(t, waybill.NewRegistry()), ID: "pod-7"}
 	first, err := worker.New(config)
 	if err != nil {
 		t.Fatal(err)

@@ -39,7 +39,7 @@ func (b *leaseBundle) startServer(options OutboxOptions) *memstore.Store {
 		Key: "task", Event: "*", Run: b.run, Options: waybill.Options{Lease: declared.Lease, Timeout: declared.Timeout},
 	})
 	if b.store == nil {
-		b.store, b.began = memstore.New(reg), time.Now()
+		b.store, b.began = memstore.New(b, reg), time.Now()
 		if _, err := b.store.FireAll(b.Context(), waybill.Event{Name: "task", Payload: []byte("{}")}); err != nil {
 			b.Fatal(err)
 		}

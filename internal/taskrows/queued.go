@@ -21,9 +21,6 @@ const maxQueuedSize = 4 << 20
 // ReadQueued reads the tasks of claimed rows with one statement, by delivery id. It returns none if their payloads are
 // too large for one answer. It only saves round trips, so it also returns none without a server, and if db is nil.
 func ReadQueued(ctx context.Context, db sqldb.Tables, ids []int64) (map[int64]Queued, error) {
-	if feature.SQL(db) == nil {
-		return nil, nil
-	}
 	return feature.SQL(db).queued(ctx, db, ids)
 }
 

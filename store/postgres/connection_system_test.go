@@ -151,7 +151,7 @@ func TestListenBehindPgBouncer(t *testing.T) {
 	}
 	behind := open(through)
 	for range 2 { // the first one can leave a connection that listens
-		if err := behind.Listen(t.Context(), "mail", func() { t.Error("notified") }); !errors.Is(err, store.ErrNoNotifications) {
+		if err := behind.Listen(t.Context(), store.ListenRequest{Lane: "mail", Notify: func() { t.Error("notified") }}); !errors.Is(err, store.ErrNoNotifications) {
 			t.Errorf("in transaction mode Listen returned %v", err)
 		}
 	}

@@ -58,7 +58,7 @@ func TestEachQueueIsCheckedForItsRoles(t *testing.T) {
 		}
 		queue := checkedQueue{answers: c.answers, roles: map[string]ready.Role{}}
 		err := launch.Process{
-			Store: memstore.New(reg), Queue: queue, Inside: queue,
+			Store: memstore.New(t, reg), Queue: queue, Inside: queue,
 			Relayed: []string{"a", "b", "empty", "inside"},
 			Worked:  []string{"a", "c", "empty", "inside"},
 			Queued:  []string{"empty", "c", "b", "a"},

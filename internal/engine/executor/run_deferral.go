@@ -42,7 +42,7 @@ func (e *Executor) dateDeferral(
 	table, since := deferral.TableOf(e.store), d.DeferredAt
 	mayBeOver := func() bool { return endedAt.Sub(since) >= limit }
 	mayEndOutage := kind == store.Snoozed && e.outages.IsProbing(d.Receiver)
-	if !table.Exists() || !(kind == store.Unavailable || mayEndOutage || mayBeOver()) {
+	if !(kind == store.Unavailable || mayEndOutage || mayBeOver()) {
 		return since
 	}
 	switch last, err := table.LastRun(ctx, d.ID); {

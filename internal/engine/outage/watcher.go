@@ -94,7 +94,7 @@ func (w *Watcher) Start(ctx context.Context, lanes []string) (stop func()) {
 	}
 }
 
-func (w *Watcher) canWake() bool { return !w.inTest && w.table.Exists() }
+func (w *Watcher) canWake() bool { return !w.inTest }
 
 // adopt takes over the deliveries that earlier workers have parked.
 func (w *Watcher) adopt(lanes []string) {

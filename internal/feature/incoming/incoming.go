@@ -57,7 +57,7 @@ func New(st store.Store, lane string, log *slog.Logger) *Firer {
 // program may then lack the receivers of the events.
 func (f *Firer) Fires() bool {
 	takesEvents := func(r *waybill.Receiver) bool { return !stored.OfOutbox(r.Key) }
-	return TableOf(f.store).db != nil && slices.ContainsFunc(f.store.Info().Registry.Receivers(f.lane), takesEvents)
+	return slices.ContainsFunc(f.store.Info().Registry.Receivers(f.lane), takesEvents)
 }
 
 // Notice makes Run look at the rows, if a poll has found some. It does not block.

@@ -101,7 +101,7 @@ func Open(ctx context.Context, st store.Store, state *read.Backlog, lane string,
 // Account returns the account for a receiver's current or former name, or nil.
 func (b *Books) Account(name string) *Account { return b.byName[name] }
 
-// Range returns the period's range of the history. It is empty for a store that a program has written itself.
+// Range returns the period's range of the history.
 func (b *Books) Range(ctx context.Context) (figures.IDs, error) {
 	ranges, err := b.table.Ranges(ctx, b.Since)
 	if len(ranges) == 0 {

@@ -146,9 +146,6 @@ func (t Table) probeIfLarge(ctx context.Context, now time.Time) (map[part]sum, e
 // chooseProbes returns none for a small backlog. If many deliveries are retrying, it doesn't read on to make sure that
 // the backlog is large, because those will be counted in any case.
 func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
-	if t.sql() == nil {
-		return p, nil
-	}
 	const what = "look for a large backlog"
 	db, sql := t.db.Searching(), t.sql().estimate
 	var last int64
@@ -251,13 +248,6 @@ func readCount(r scan.Row, e *example) error {
 // Receivers returns the receivers that store.Store.Counts would report, without reading their pending deliveries.
 // A receiver can be listed more than once.
 func (t Table) Receivers(ctx context.Context) (names []string, err error) {
-	if t.sql() == nil {
-		counts, err := t.store.Counts(ctx)
-		for _, count := range counts {
-			names = append(names, count.Receiver)
-		}
-		return names, err
-	}
 	var pending, others []example
 	db, sql := t.db.Searching().Planned(), t.sql().estimate
 	err = db.Read(ctx, sqldb.Query(&pending, readName, sql.receivers), sqldb.Query(&others, readCount, sql.claimedAndFailed))
@@ -365,9 +355,6 @@ func (t Table) withErrors(ctx context.Context, examples []example) (counts []sto
 // NextRetries returns the ids of a receiver's retrying deliveries with the earliest next attempts. In a large
 // backlog, a search for the newest ones could read all rows.
 func (t Table) NextRetries(ctx context.Context, receiver string, limit int) ([]int64, error) {
-	if t.sql() == nil {
-		return nil, nil
-	}
 	args := named.Args{"receiver": receiver, "limit": limit}
 	return sqldb.Find(ctx, t.db.Planned(), "find retrying deliveries", scan.One[int64], t.sql().estimate.nextRetries, args)
 }

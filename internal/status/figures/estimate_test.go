@@ -212,13 +212,17 @@ func (b *backlog) compare() (verdict string, estimated bool) {
 
 func (b *backlog) compareReceivers() {
 	b.Helper()
-	list := func(st store.Store) []string {
-		names, err := figures.TableOf(st).Receivers(b.Context())
-		b.must(names, err)
-		slices.Sort(names)
-		return slices.Compact(names)
+	got, err := figures.TableOf(b.Store).Receivers(b.Context())
+	b.must(got, err)
+	counts, err := b.Store.Counts(b.Context())
+	b.must(counts, err)
+	var want []string
+	for _, count := range counts {
+		want = append(want, count.Receiver)
 	}
-	if got, want := list(b.Store), list(ownStore{wrapped: b.Store}); !slices.Equal(got, want) {
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(slices.Compact(got), slices.Compact(want)) {
 		b.Errorf("the receivers with deliveries are %q, but the counts have %q", got, want)
 	}
 }

@@ -7,11 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
-	"github.com/waybill-go/waybill/store"
 )
 
 // The history has no index on its receiver or its time, because every delivery would pay for one. But its ids grow with
@@ -37,9 +35,6 @@ type Run struct {
 // Runs returns the runs of receivers that ended from the first of the sorted times onwards, and perhaps a few earlier
 // ones. If the history is too large for that, it returns only the first runs after each time, and sampled is true.
 func (t Table) Runs(ctx context.Context, receivers []string, times []time.Time) (runs []Run, sampled bool, err error) {
-	if t.sql() == nil {
-		return t.newestRuns(ctx, receivers)
-	}
 	starts, end, err := t.findIDs(ctx, times)
 	if err != nil {
 		return nil, false, fmt.Errorf("find times in the history: %w", err)
@@ -70,18 +65,6 @@ func (t Table) Runs(ctx context.Context, receivers []string, times []time.Time) 
 		}
 	}
 	return slices.Concat(parts...), sampled, nil
-}
-
-// newestRuns is Runs for a store that a program has written itself.
-func (t Table) newestRuns(ctx context.Context, receivers []string) (runs []Run, sampled bool, err error) {
-	const limit = 10_000
-	attempts, err := t.store.History(ctx, store.HistoryFilter{Receivers: receivers, Limit: limit})
-	for _, a := range attempts {
-		if !a.TakenAt.IsZero() && a.Outcome != string(waybill.Cancelled) {
-			runs = append(runs, Run{a.Attempts, a.DueAt, a.TakenAt, a.EndedAt})
-		}
-	}
-	return runs, len(attempts) == limit, err
 }
 
 // fairShare returns the largest limit at which the lengths, each cut to it, add up to no more than total.

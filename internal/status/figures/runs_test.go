@@ -91,15 +91,7 @@ func checkRunTimes(b *backlog) {
 		}
 	}
 	check(b.Store, false, 720)
-	check(ownStore{wrapped: b.Store}, false, 720)
 	defer func(usual int64) { figures.ScannedRuns = usual }(figures.ScannedRuns)
 	figures.ScannedRuns = 360
 	check(b.Store, true, 360)
 }
-
-// ownStore doesn't lead to the tables, like a store that a program has written itself.
-type ownStore struct{ wrapped }
-
-type wrapped interface{ store.Store }
-
-func (s ownStore) Info() store.Info { return store.Info{Registry: s.wrapped.Info().Registry} }

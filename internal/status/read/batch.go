@@ -14,8 +14,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// CheckBatch returns an error if a filter names a batch that doesn't exist. Call it before the filter reaches the store.
-// A store that a program has written itself would ignore the field and select everything, but it never has a batch.
+// CheckBatch returns an error if a filter names a batch that doesn't exist.
 func CheckBatch(ctx context.Context, st store.Store, filter store.Filter) error {
 	if filter.Batch == 0 {
 		return nil

@@ -42,9 +42,6 @@ func (b *Backlog) surveyor(st store.Store, flows map[string]*flow.State) figures
 	b.surveys = map[string]*deferral.Survey{}
 	return func(ctx context.Context, key string) (*store.Count, error) {
 		table := deferral.TableOf(st)
-		if !table.Exists() {
-			return nil, nil
-		}
 		survey, err := table.Survey(ctx, key, flows[key] != nil && flows[key].Rules.Ordered, b.At)
 		if survey == nil {
 			return nil, err
@@ -75,7 +72,7 @@ func (s *State) ages(ctx context.Context, table deferral.Table, r *Receiver) (de
 func (s *State) readDeferrals(ctx context.Context, st store.Store, r *Receiver) (err error) {
 	r.BackoffUntil = r.RetriesUntil
 	table := deferral.TableOf(st)
-	if !table.Exists() || (r.Retrying == 0 && (r.Queued+r.Running == 0 || !s.IsOlder(r.Oldest, RestartTime))) {
+	if r.Retrying == 0 && (r.Queued+r.Running == 0 || !s.IsOlder(r.Oldest, RestartTime)) {
 		return nil
 	}
 	if r.Deferrals, err = s.summary(ctx, table, r); err != nil || !r.Deferrals.Exist() {

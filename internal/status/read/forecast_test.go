@@ -117,11 +117,19 @@ func (m *model) read(t *testing.T, second, after int) *Receiver {
 	return m.backlog(t, second, after).Receiver("a")
 }
 
-func (m *model) backlog(t *testing.T, second, after int) *Backlog {
-	t.Helper()
+// emptyStore answers what a model doesn't. Many models can share it.
+func emptyStore(t *testing.T) store.Store {
 	reg := waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	m.Store, m.began, m.now = memstore.New(reg), time.Date(2060, time.January, 1, 0, 0, second, 0, time.UTC), after
+	return memstore.New(t, reg)
+}
+
+func (m *model) backlog(t *testing.T, second, after int) *Backlog {
+	t.Helper()
+	if m.Store == nil {
+		m.Store = emptyStore(t)
+	}
+	m.began, m.now = time.Date(2060, time.January, 1, 0, 0, second, 0, time.UTC), after
 	m.run()
 	backlog, err := BacklogOf(t.Context(), m, Quick)
 	if err != nil {
@@ -152,6 +160,7 @@ func TestRatesAfterAStartInEachSecond(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			test.Store = emptyStore(t)
 			failures := 0
 			for second := range 60 {
 				for _, after := range []int{0, 10, 20, 33, 47, 65, 70, 95, 130, 290, 330, 400} {

@@ -7,7 +7,7 @@
 //
 //	reg := waybill.NewRegistry()
 //	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: run})
-//	st := memstore.New(reg)
+//	st := memstore.New(t, reg)
 //	st.FireAll(ctx, waybill.Event{Name: "order.placed", Payload: []byte(`{}`)})
 //
 //	st.SetClock(time.Hour) // all leases have expired
@@ -27,6 +27,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -65,12 +66,13 @@ type connection struct {
 }
 
 // New returns a store without events.
-func New(reg *waybill.Registry, opts ...Options) *Store {
+func New(t testing.TB, reg *waybill.Registry, opts ...Options) *Store {
 	var options Options
 	if len(opts) > 0 {
 		options = opts[0]
 	}
 	db := &database{locks: map[any]*transaction{}, listeners: map[*listener]bool{}, weak: options.Weak}
+	db.features = featureTables(t)
 	info := store.Info{
 		Registry: reg, Namespace: cmp.Or(options.Namespace, "waybill"), TxTypes: []string{TxType}, MaxConns: options.MaxConns,
 	}

@@ -24,20 +24,21 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 var features = []string{
 	"Fire", "Dedupe", "Unique", "Due", "Cancel", "Retry", "Replay", "Deliveries", "History", "Counts", "Matching",
 	"Errors", "Events", "FindEvents", "Prune", "Tally", "Status", "Namespace", "Context", "Races", "Rename",
+	"CancelRun",
 }
 
 func TestStore(t *testing.T) {
 	bubble.Suite(t)
-	storetest.Run(t, func(_ *testing.T, reg *waybill.Registry) storetest.Harness { return harness(memstore.New(reg)) }, features...)
+	storetest.Run(t, func(t *testing.T, reg *waybill.Registry) storetest.Harness { return harness(memstore.New(t, reg)) }, features...)
 }
 
 func harness(st *memstore.Store) storetest.Harness {
 	return storetest.Harness{
 		Store: st, SetClock: st.SetClock, RowLocks: true,
 		Rows: func(context.Context) ([]storetest.Row, error) { return st.Rows(), nil },
-		Second: func(_ *testing.T, reg *waybill.Registry, namespace string) storetest.Harness {
+		Second: func(t *testing.T, reg *waybill.Registry, namespace string) storetest.Harness {
 			if namespace != "" {
-				return harness(memstore.New(reg, memstore.Options{Namespace: namespace}))
+				return harness(memstore.New(t, reg, memstore.Options{Namespace: namespace}))
 			}
 			return harness(st.Second(reg))
 		},
@@ -49,14 +50,14 @@ var (
 	event   = waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
 )
 
-func newStore() *memstore.Store {
+func newStore(t *testing.T) *memstore.Store {
 	reg := waybill.NewRegistry()
 	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	return memstore.New(reg)
+	return memstore.New(t, reg)
 }
 
 func TestHooks(t *testing.T) {
-	st := newStore()
+	st := newStore(t)
 	var called []string
 	failing := "FireAll"
 	hook := func(_ context.Context, method string, request any) error {
@@ -89,7 +90,7 @@ func TestHooks(t *testing.T) {
 }
 
 func TestStopListening(t *testing.T) {
-	st := newStore()
+	st := newStore(t)
 	err := st.Listen(t.Context(), store.ListenRequest{Lane: waybill.DefaultLane, Notify: func() { st.StopListening(errDown) }})
 	if !errors.Is(err, errDown) {
 		t.Fatalf("got error %v, want %v", err, errDown)
@@ -98,7 +99,7 @@ func TestStopListening(t *testing.T) {
 
 func TestLocksInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		st := newStore()
+		st := newStore(t)
 		pause := store.PauseRequest{Lane: "mail", By: "ann", Reason: "maintenance"}
 		begun, ended := make(chan struct{}), make(chan error, 1)
 		go func() {

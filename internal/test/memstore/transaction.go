@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -27,6 +28,8 @@ const callTimeout = 10 * time.Second
 
 // database is what all stores on the same data share.
 type database struct {
+	features func() sqldb.Tables
+
 	mu        sync.Mutex // held during each statement
 	committed tables
 	lastID    int64

@@ -48,7 +48,7 @@ func TestStoreWithoutGuard(t *testing.T) {
 				const checks = 50000 // at most, because the first failure ends the test
 				check(found, checks, func(rt *rapid.T, ctx context.Context) {
 					scenarios++
-					scenario(rt, ctx, openMemory(weak...))
+					scenario(rt, ctx, openMemory(t, weak...))
 				})
 			}()
 			<-ended

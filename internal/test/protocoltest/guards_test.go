@@ -20,7 +20,7 @@ func TestStoreWithAllGuards(t *testing.T) {
 	left := func() []string { return filter(mustHappen, func(what string) bool { return seen[what] == 0 }) }
 	for round := 0; round == 0 || (round < 40 && len(left()) > 0 && !t.Failed()); round++ {
 		check(t, checksInMemory, func(rt *rapid.T, ctx context.Context) {
-			for what, n := range scenario(rt, ctx, openMemory()).seen {
+			for what, n := range scenario(rt, ctx, openMemory(t)).seen {
 				seen[what] += n
 			}
 		})

@@ -154,8 +154,8 @@ func atOnce(_ string, first, second func()) {
 	both.Wait()
 }
 
-func openMemory(weak ...string) *database {
-	st := memstore.New(registry(), memstore.Options{Weak: weak})
+func openMemory(t testing.TB, weak ...string) *database {
+	st := memstore.New(t, registry(), memstore.Options{Weak: weak})
 	return &database{
 		store: st, setClock: st.SetClock, concurrent: true,
 		// A store without a guard may read and write a row in two steps. The second call runs between them.

@@ -61,7 +61,7 @@ func startLoad(t *testing.T, queue backend.TaskBackend, slots int, keys ...strin
 	for lane := range reg.Lanes() {
 		reg.AddLane(lane, waybill.LaneOptions{Queue: fmt.Sprint("slots-", rand.Int64())})
 	}
-	l.store = memstore.New(reg)
+	l.store = memstore.New(t, reg)
 	var running sync.WaitGroup
 	running.Go(func() {
 		if err := bridge.Run(t.Context(), l.store, queue, bridge.Options{Slots: slots, Drain: time.Millisecond, Logger: logger}); err != nil {
