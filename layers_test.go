@@ -25,7 +25,7 @@ const (
 	allClients   = storeClients + " " + queueClients
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/store/mysql/... " +
 		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
-	features    = "@/internal/feature/... @/internal/taskrows @/internal/status/figures"
+	features    = "@/internal/feature/... @/internal/storage/taskrows @/internal/status/figures"
 	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/planner/... @/internal/status/... @/internal/connect/..."
 	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
 )

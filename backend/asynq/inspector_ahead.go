@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
-	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/storage/taskrows"
 )
 
 // readAhead keeps the order of the lists whose later pages are being read. The zero value is ready to use.

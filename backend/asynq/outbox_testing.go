@@ -16,7 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/engine/executor"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
-	"github.com/waybill-go/waybill/internal/taskrows"
+	"github.com/waybill-go/waybill/internal/storage/taskrows"
 	"github.com/waybill-go/waybill/store"
 )
 
