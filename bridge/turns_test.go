@@ -11,8 +11,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/feature/flow"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )

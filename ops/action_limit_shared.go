@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/waybill-go/waybill/internal/base/limit"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/limit"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )

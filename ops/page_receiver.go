@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/input"
-	"github.com/waybill-go/waybill/internal/feature/flow"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"

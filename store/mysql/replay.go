@@ -10,7 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/txchain"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"

@@ -9,13 +9,13 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/turns"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) {

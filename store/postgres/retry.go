@@ -6,11 +6,11 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/turns"
 	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 func (o *operations) Retry(ctx context.Context, filter store.Filter) (int, error) {

@@ -2,9 +2,9 @@ package sqlite
 
 import (
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/flow/turns"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // A relay cancels expired rows by the hundred. With two statements for each, that would take as long as running them

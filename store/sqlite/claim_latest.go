@@ -2,10 +2,10 @@ package sqlite
 
 import (
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/flow/turns"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 // This file has the statements of a claim in turns that only waybill.Flow.Latest needs.

@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/turns"
 	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/turns"
 )
 
 const hasPayload = `EXISTS (SELECT * FROM waybill_event AS e WHERE e.id = event_id AND payload IS NOT NULL)`

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // Every worker declares all of these receivers, so it keeps as many slots spare as it ever does.

@@ -7,7 +7,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
 )
 
 // Probes spend their receiver's rate like any other run. At a low rate, those of one dead tenant would use all of it,

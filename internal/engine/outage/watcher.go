@@ -21,8 +21,8 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
-	"github.com/waybill-go/waybill/internal/feature/flow"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/text/quiet"
 	"github.com/waybill-go/waybill/store"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // A row that has been taken can't wait in the worker, because it uses up its lease and no longer counts against a burst.

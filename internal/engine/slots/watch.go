@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // When a receiver or key has all the slots that it may have, we stop fetching for its lane, because we can't see who the

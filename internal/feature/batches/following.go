@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/feature/flow"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
 	"github.com/waybill-go/waybill/store"
 )

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/limit"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/limit"
 )
 
 // Digest identifies the declared receivers with their options, so that operators see which

@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"

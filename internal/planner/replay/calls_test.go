@@ -3,7 +3,7 @@ package replay
 import (
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 )
 
 // busyKeys returns calls of a second, for keys that each get about 10 events a second and have a call every few seconds.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/limit"
-	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/flow/limit"
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // Demand is a trace as it reaches the slots: after growth, order and limits.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // These limits keep a replay quick for any number of workers.

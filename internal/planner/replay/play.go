@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/share"
 	"github.com/waybill-go/waybill/internal/engine/window"
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // This file plays the way of a job from the database to a slot. A relay puts it into a first-in, first-out queue, unless

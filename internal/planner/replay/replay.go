@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 )
 
 // Trace is the traffic of a lane or a file. It doesn't change once it has been read.

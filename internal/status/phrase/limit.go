@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/limit"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/limit"
 )
 
 // Limit returns a text such as "rate 20/s, concurrency 4", or "none".

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/share"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/share"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"

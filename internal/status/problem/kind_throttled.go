@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"

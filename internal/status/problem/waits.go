@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/share"
+	"github.com/waybill-go/waybill/internal/flow/share"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"

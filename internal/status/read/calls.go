@@ -1,6 +1,6 @@
 package read
 
-import "github.com/waybill-go/waybill/internal/feature/flow"
+import "github.com/waybill-go/waybill/internal/flow"
 
 // Backlogs and tallies count deliveries, but slots and limits count runs. The two differ with waybill.OnMany.
 

@@ -8,7 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/store"
 )

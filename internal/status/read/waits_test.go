@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/feature/flow"
-	"github.com/waybill-go/waybill/internal/feature/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 )

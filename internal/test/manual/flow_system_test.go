@@ -17,7 +17,7 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/declare"
-	"github.com/waybill-go/waybill/internal/feature/flow"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/waybilltest/asynqtest"

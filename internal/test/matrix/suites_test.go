@@ -17,7 +17,7 @@ func TestSuites(t *testing.T) {
 	// conda-forge has no PgBouncer, so only `make test-system` runs its tests. The tests for MySQL, and its
 	// subtests on the second or third level, have their own suites.
 	const skipped = "-skip=Pooler|PgBouncer|MySQL|/^mysql$|//^mysql$"
-	onPostgres := []string{"./store/postgres", "./store/internal/turns", "./backend/river"}
+	onPostgres := []string{"./store/postgres", "./internal/flow/turns", "./backend/river"}
 	onRedis := []string{"./backend/asynq", "./internal/connect/redisconn"}
 	for _, suite := range []struct {
 		name     string
