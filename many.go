@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/waybill-go/waybill/internal/base/many"
+	"github.com/waybill-go/waybill/internal/ambient/many"
 )
 
 const (

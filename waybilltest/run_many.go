@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/many"
+	"github.com/waybill-go/waybill/internal/ambient/many"
 )
 
 // RunMany is [Run] for one call of a waybill.OnMany receiver. It returns an error for each event, which is nil if the

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/internal/ambient/hint"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"

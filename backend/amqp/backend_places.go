@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/ambient/gate"
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/gate"
 )
 
 // followGap is the shortest time between two reactions to the work of other lanes.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/ambient/txchain"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/base/txchain"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/txchain"
+	"github.com/waybill-go/waybill/internal/ambient/txchain"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/txchain"
+	"github.com/waybill-go/waybill/internal/ambient/txchain"
 )
 
 // withTargetsTx adds the transaction for targets functions. A relay calls them in a pgx.Tx, and Fire in the caller's

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/many"
+	"github.com/waybill-go/waybill/internal/ambient/many"
 	"github.com/waybill-go/waybill/internal/feature/calls"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/many"
+	"github.com/waybill-go/waybill/internal/ambient/many"
 )
 
 // passOneContext is the remedy if the events of a waybill.OnMany call need different answers.

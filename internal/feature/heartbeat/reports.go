@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/internal/ambient/hint"
 	"github.com/waybill-go/waybill/store"
 )
 

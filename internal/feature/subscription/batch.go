@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/ambient/relayed"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/panics"
-	"github.com/waybill-go/waybill/internal/base/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/replay"

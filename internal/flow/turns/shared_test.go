@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/relayed"
+	"github.com/waybill-go/waybill/internal/ambient/relayed"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"

@@ -9,7 +9,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/waybill-go/waybill/internal/storage/port/hint"
+	"github.com/waybill-go/waybill/internal/ambient/hint"
 )
 
 // Role is a set of Relay and Worker. The empty set needs no rights.
