@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/ops/internal/show"
+	"github.com/waybill-go/waybill/internal/status/show"
 	"github.com/waybill-go/waybill/store"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/ops/internal/show"
+	"github.com/waybill-go/waybill/internal/status/show"
 	"github.com/waybill-go/waybill/store"
 )
 

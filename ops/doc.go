@@ -27,7 +27,7 @@
 //
 // Longer calculations and shared reads are in these packages, where imports point only downwards:
 //
-//	ops/internal/show        explains why a delivery waits, and calculates the traffic of each minute
+//	internal/status/show        explains why a delivery waits, and calculates the traffic of each minute
 //	internal/status/problem  has a file for each kind of problem, and its comment explains how to add one
 //	internal/status/read     reads the store into a value that does not change afterwards
 //	internal/status/phrase   texts that several of them need

@@ -8,7 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/figures"
-	"github.com/waybill-go/waybill/ops/internal/show"
+	"github.com/waybill-go/waybill/internal/status/show"
 )
 
 // History is what happened to deliveries in the last hour, day or week.
