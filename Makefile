@@ -135,7 +135,7 @@ dist: ## build release archives for Linux and macOS in dist/
 # `go list -export` compiles while the servers are installed and started.
 # Several packages already use all cores, and threads within one would only compete for them.
 test: ## run the quick tests (SHORT=false: on every database; ARGS=-count=1: without Go's test cache)
-	@$(GO) list -export $(if $(ALL),./internal/test/... ./store/storetest,$(PKG)) >/dev/null 2>&1 & \
+	@$(GO) list -export $(if $(ALL),./internal/test/... ./internal/test/storetest,$(PKG)) >/dev/null 2>&1 & \
 	env="$$($(SERVICES) try postgres mariadb redis)" || exit 1; eval "$$env"; wait; \
 	WAYBILL_TEST_SHORT=$(SHORT) $(TOTALS) $@ $(TEST) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(ARGS) $(PACKAGES)
 

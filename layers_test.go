@@ -27,7 +27,7 @@ const (
 		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
 	features    = "@/internal/feature/... @/internal/storage/taskrows @/internal/status/figures"
 	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/planner/... @/internal/status/... @/internal/connect/..."
-	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/store/storetest"
+	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/internal/test/storetest"
 )
 
 var layerRules = []layerRule{

@@ -11,8 +11,8 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/storetest"
 	"github.com/waybill-go/waybill/store/mysql"
-	"github.com/waybill-go/waybill/store/storetest"
 )
 
 func TestMain(m *testing.M) {

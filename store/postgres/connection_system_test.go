@@ -19,8 +19,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/storetest"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/storetest"
 )
 
 // Before 5.12, pgx ignored the first parameter and sent the second one to the server.

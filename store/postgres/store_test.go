@@ -11,8 +11,8 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/storetest"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/storetest"
 )
 
 // TestStore runs the conformance suite in simulated time.

@@ -10,8 +10,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/storetest"
 	"github.com/waybill-go/waybill/store/internal/rows"
-	"github.com/waybill-go/waybill/store/storetest"
 )
 
 // takesOneByOne sends every message through takeOneSQL.

@@ -10,8 +10,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/storetest"
 	"github.com/waybill-go/waybill/store/sqlite"
-	"github.com/waybill-go/waybill/store/storetest"
 )
 
 func TestStoreOnAFile(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/test/storetest"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/storetest"
 )
 
 func TestOrderedKeyRunsOneAtATime(t *testing.T) {

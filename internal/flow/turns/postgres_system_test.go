@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/storetest"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/storetest"
 )
 
 func TestOldSnapshotDoesNotSlowClaims(t *testing.T) {
