@@ -3,8 +3,6 @@ package store
 import (
 	"fmt"
 	"time"
-
-	"github.com/waybill-go/waybill"
 )
 
 // ReplayOptions change what Store.Replay does. Applications use ops.ReplayAll.
@@ -55,17 +53,4 @@ func (e *SkippedError) OrNil() error {
 		return nil
 	}
 	return e
-}
-
-// ForReplay is plumbing for stores. It returns a declared receiver, and a registry that plans deliveries for it
-// alone. They have no delay, because that counts from the time of the event.
-func ForReplay(reg *waybill.Registry, receiver string) (*waybill.Receiver, *waybill.Registry, error) {
-	declared := reg.Receiver(reg.Keys(receiver)[0])
-	if declared == nil {
-		return nil, nil, fmt.Errorf("replay for receiver %s: it is not declared", receiver)
-	}
-	undelayed, alone := *declared, waybill.NewRegistry()
-	undelayed.Delay = 0
-	alone.Add(undelayed)
-	return declared, alone, nil
 }

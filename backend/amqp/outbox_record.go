@@ -17,7 +17,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
-	"github.com/waybill-go/waybill/store"
 )
 
 // A publishing is recorded as an event. Its payload is the body, so that operators can read it
@@ -77,7 +76,7 @@ func (m *publishing) event() (event waybill.Event, err error) {
 			return event, err
 		}
 	}
-	event.Payload, event.Headers["body"] = store.EncodeBytes(m.Body)
+	event.Payload, event.Headers["body"] = stored.EncodeBytes(m.Body)
 	return event, nil
 }
 
@@ -105,7 +104,7 @@ func publishingOf(event *waybill.Event) (m *publishing, err error) {
 		err = errors.Join(err, tableErr)
 	}
 	var bodyErr error
-	m.Body, bodyErr = store.DecodeBytes(event.Payload, event.Headers["body"])
+	m.Body, bodyErr = stored.DecodeBytes(event.Payload, event.Headers["body"])
 	return m, errors.Join(err, bodyErr)
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/store"
 )
 
 // FailedTask returns the task that an [OutboxOptions.OnFailure] event is about. Only ID, Queue, Type, Payload, State,
@@ -18,7 +17,7 @@ func FailedTask(failure waybill.Failure) (*asynq.TaskInfo, error) {
 		return nil, fmt.Errorf("asynq: the failure of delivery %d to %s has no recorded task",
 			failure.DeliveryID, failure.Receiver)
 	}
-	payload, err := store.DecodeBytes(failure.EventPayload, failure.TaskEncoding)
+	payload, err := stored.DecodeBytes(failure.EventPayload, failure.TaskEncoding)
 	if err != nil {
 		return nil, fmt.Errorf("asynq: read the failed task %s: %w", failure.TaskID, err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
@@ -120,7 +121,7 @@ func TestSlotsDoNotWaitForOutcomesButShutdownDoes(t *testing.T) {
 			b.outbox = b.outboxOn(acks, b.config)
 			var runs atomic.Int64
 			b.handler = hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
-				payload, _ := store.EncodeBytes(task.Payload())
+				payload, _ := stored.EncodeBytes(task.Payload())
 				if got := waybill.DeliveryFrom(ctx).Event.Payload; !bytes.Equal(got, payload) {
 					t.Errorf("the event has the payload %q, want %q", got, payload)
 				}

@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/taskrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -46,7 +47,7 @@ func TestServerWithoutHandlerGetsNoTask(t *testing.T) {
 		}
 		defer server.Shutdown()
 
-		here, start := store.NewProcessID(""), time.Unix(1e9, 0) // the database has another clock
+		here, start := port.NewProcessID(""), time.Unix(1e9, 0) // the database has another clock
 		row := func(id, kind, lane string, second time.Duration) store.Process {
 			return store.Process{ID: id, Kind: kind, Lanes: []string{lane}, SeenAt: start.Add(second * time.Second)}
 		}

@@ -37,7 +37,7 @@ func TestKeysWithFewPermissions(t *testing.T) {
 		b.must(err)
 		var key string
 		b.must(tx.QueryRow(ctx, "SELECT unique_key_2 FROM waybill.delivery").Scan(&key))
-		rows, err := st.TaskRows(tx)
+		rows, _, err := st.TaskRows(tx)
 		b.must(err)
 		if free, err := rows.FreeKey(ctx, key, func(map[string]string) bool { return true }); free || err != nil {
 			t.Errorf("FreeKey: got %t, error %v", free, err)

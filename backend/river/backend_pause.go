@@ -13,7 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 )
 
-// PausedBy is plumbing for relays. It returns the name that the status shows for the pause of a queue.
+// PausedBy returns the name that the status shows for the pause of a queue.
 func (b *Backend) PausedBy() string { return stored.PausedByRiver }
 
 // PausedSince returns when River's tools paused the queue, or the zero time. Relays report it to the status.

@@ -12,10 +12,10 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
-	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -23,7 +23,7 @@ import (
 // rolled back. They have serial ids, so a new row never falls into a locked gap, and relays delete them once they are
 // 10 minutes old. For an ordered key, the store only takes the lock, and doesn't search for the key.
 
-// These are the values of store.Key.Place. They are part of a key's digest, so all releases must agree on them.
+// These are the values of port.Key.Place. They are part of a key's digest, so all releases must agree on them.
 const (
 	sharedRate      = -4
 	namedLock       = -3 // see sqldb.NamedLock
@@ -34,7 +34,7 @@ const (
 	secondUniqueKey = 2
 )
 
-func digestOf(key store.Key) name {
+func digestOf(key port.Key) name {
 	digest := sha256.Sum256(fmt.Appendf(nil, "%d %s", key.Place, key.Text))
 	return name(digest[:16])
 }
@@ -47,7 +47,7 @@ var lockOrder = []int{namedLock, orderedKey, secondUniqueKey, dedupeKey, firstUn
 const keyTries = 10
 
 // lockKeyRows locks keys until the end of the transaction.
-func (s *step) lockKeyRows(keys []store.Key) error {
+func (s *step) lockKeyRows(keys []port.Key) error {
 	return s.lockKeyRowsWith(keys, s.keyLocker(), nil)
 }
 
@@ -63,8 +63,8 @@ func (s *step) keyLocker() keyLocker {
 
 // lockKeyRowsWith locks keys sorted as text, because a program can sort its calls in the same way. Unless it has just
 // created all their rows, it first calls isNeedless, which can be nil, and locks nothing if that returns true.
-func (s *step) lockKeyRowsWith(keys []store.Key, lockRows keyLocker, isNeedless func() (bool, error)) error {
-	byText := func(a, b store.Key) int {
+func (s *step) lockKeyRowsWith(keys []port.Key, lockRows keyLocker, isNeedless func() (bool, error)) error {
+	byText := func(a, b port.Key) int {
 		return cmp.Or(cmp.Compare(slices.Index(lockOrder, a.Place), slices.Index(lockOrder, b.Place)), cmp.Compare(a.Text, b.Text))
 	}
 	missing := column(slices.Compact(slices.SortedFunc(slices.Values(keys), byText)), digestOf)

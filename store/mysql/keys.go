@@ -11,9 +11,9 @@ import (
 	"github.com/waybill-go/waybill/internal/ambient/txchain"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
-	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -23,15 +23,15 @@ import (
 
 // takeKeys locks the keys of new events. If one is in use, it returns its event and the error of Fire.
 func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
-	var keys []store.Key
-	all := store.Keys{}
+	var keys []port.Key
+	all := port.Keys{}
 	for _, plan := range plans {
 		added, err := all.Add(plan)
 		if err != nil {
 			return nil, err
 		}
 		// No other event can have the label of a task, or the key of an id that was just generated.
-		isNew := func(key store.Key) bool {
+		isNew := func(key port.Key) bool {
 			if key.Place == firstUniqueKey {
 				return key.Text == rows.NewKey(plan)
 			}
@@ -52,10 +52,10 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 }
 
 // uniqueKeys returns the keys among the two texts of a delivery.
-func uniqueKeys(texts [2]string) (keys []store.Key) {
+func uniqueKeys(texts [2]string) (keys []port.Key) {
 	for i, text := range texts {
 		if text != "" {
-			keys = append(keys, store.Key{Place: firstUniqueKey + i, Text: text})
+			keys = append(keys, port.Key{Place: firstUniqueKey + i, Text: text})
 		}
 	}
 	return keys
@@ -63,16 +63,16 @@ func uniqueKeys(texts [2]string) (keys []store.Key) {
 
 // orderedKeysOf returns the ordered keys of an event. A transaction locks them before its deliveries get their ids, so the
 // ids of a key are in the order of the commits.
-func (d *database) orderedKeysOf(plan *waybill.Plan) (keys []store.Key) {
+func (d *database) orderedKeysOf(plan *waybill.Plan) (keys []port.Key) {
 	for _, planned := range plan.Deliveries {
 		if planned.Target != "" && flow.Declared(d.registry.Receiver(planned.Receiver)).Ordered {
-			keys = append(keys, store.Key{Place: orderedKey, Text: planned.Target})
+			keys = append(keys, port.Key{Place: orderedKey, Text: planned.Target})
 		}
 	}
 	return keys
 }
 
-func (s *step) lockOrderedKeys(keys []store.Key) error {
+func (s *step) lockOrderedKeys(keys []port.Key) error {
 	if len(keys) == 0 {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (d *database) LockKeys(ctx context.Context, events func(each func(event any
 	if d.bound == nil || !slices.ContainsFunc(d.registry.Receivers(""), isOrdered) {
 		return nil
 	}
-	keys := map[store.Key]bool{}
+	keys := map[port.Key]bool{}
 	err := events(func(event any) error {
 		plan, err := d.registry.Plan(txchain.ForTargets(ctx, waybill.FromSQL(d.bound.tx)), event)
 		if err != nil {
@@ -110,19 +110,19 @@ func (d *database) LockKeys(ctx context.Context, events func(each func(event any
 
 // use is a row that has a key.
 type use struct {
-	key             store.Key
+	key             port.Key
 	event, delivery int64 // a dedupe key has no delivery
 }
 
-func eventsByKey(uses []use) map[store.Key]int64 {
-	found := map[store.Key]int64{}
+func eventsByKey(uses []use) map[port.Key]int64 {
+	found := map[port.Key]int64{}
 	for _, u := range uses {
 		found[u.key] = u.event
 	}
 	return found
 }
 
-// usesSQL finds the rows with @keys, by store.Key.Place.
+// usesSQL finds the rows with @keys, by port.Key.Place.
 var usesSQL = [...]string{
 	dedupeKey:       `SELECT dedupe_key, id, 0 FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key IN (@keys)`,
 	firstUniqueKey:  `SELECT unique_key_1, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_1) WHERE unique_key_1 IN (@keys)`,
@@ -130,14 +130,14 @@ var usesSQL = [...]string{
 }
 
 // findUses returns the uses of keys in one view.
-func (s *step) findUses(in *database, keys []store.Key) (all []use, err error) {
+func (s *step) findUses(in *database, keys []port.Key) (all []use, err error) {
 	for place, text := range usesSQL {
 		read := func(r scan.Row, u *use) error {
 			u.key.Place = place
 			return r.Scan(&u.key.Text, &u.event, &u.delivery)
 		}
-		ofPlace := slices.DeleteFunc(slices.Clone(keys), func(key store.Key) bool { return key.Place != place })
-		for some := range slices.Chunk(column(ofPlace, func(key store.Key) string { return key.Text }), maxIDs) {
+		ofPlace := slices.DeleteFunc(slices.Clone(keys), func(key port.Key) bool { return key.Place != place })
+		for some := range slices.Chunk(column(ofPlace, func(key port.Key) string { return key.Text }), maxIDs) {
 			found, err := queryIn(s, in, read, text+` AND @visible`+limitSQL(-1), named.Args{"keys": some})
 			if err != nil {
 				return nil, fmt.Errorf("look for keys: %w", err)
@@ -150,7 +150,7 @@ func (s *step) findUses(in *database, keys []store.Key) (all []use, err error) {
 
 // lockKeys locks keys until the end of the transaction, and returns the events of those that are in use. With orRefuse, it
 // locks nothing if one is in use and no open transaction is freeing it. So duplicates don't wait for each other.
-func (s *step) lockKeys(keys []store.Key, orRefuse bool) (map[store.Key]int64, error) {
+func (s *step) lockKeys(keys []port.Key, orRefuse bool) (map[port.Key]int64, error) {
 	var uses []use
 	areNew := true
 	err := s.lockKeyRowsWith(keys, s.keyLocker(), func() (_ bool, err error) {
@@ -169,7 +169,7 @@ func (s *step) lockKeys(keys []store.Key, orRefuse bool) (map[store.Key]int64, e
 }
 
 // findLastingUses returns the committed uses that no open transaction has removed.
-func (s *step) findLastingUses(keys []store.Key) ([]use, error) {
+func (s *step) findLastingUses(keys []port.Key) ([]use, error) {
 	before, err := s.findUses(s.db.lookup(committed), keys)
 	if len(before) == 0 || before[0].key.Place == dedupeKey {
 		return before[:min(1, len(before))], err // only a prune frees a dedupe key
@@ -185,7 +185,7 @@ SELECT id FROM waybill_delivery FORCE INDEX (PRIMARY) WHERE id IN (@second) AND 
 
 // findCurrentUses returns the uses of locked keys, after the transaction's own changes. If their rows in waybill_key are
 // new, the transaction cannot have fired them.
-func (s *step) findCurrentUses(keys []store.Key, areNew bool) ([]use, error) {
+func (s *step) findCurrentUses(keys []port.Key, areNew bool) ([]use, error) {
 	if !s.db.hasSnapshot() {
 		return s.findUses(s.db, keys)
 	}
@@ -211,7 +211,7 @@ func (s *step) findCurrentUses(keys []store.Key, areNew bool) ([]use, error) {
 	return append(uses, added...), err
 }
 
-func describeKeys(keys []store.Key) string {
+func describeKeys(keys []port.Key) string {
 	if len(keys) == 1 {
 		return fmt.Sprintf("the key %q", keys[0].Text)
 	}
@@ -221,8 +221,8 @@ func describeKeys(keys []store.Key) string {
 // withFreeKeys returns those of the items that can become owed, because their unique keys are free. It locks the keys.
 // optional, unless it is nil, takes an item of which only the second key is in use, and returns it without that key.
 func withFreeKeys[T any](s *step, items []T, keysOf func(T) [2]string, optional func(T) T) (free []T, err error) {
-	keyAt := func(item T, i int) store.Key { return store.Key{Place: firstUniqueKey + i, Text: keysOf(item)[i]} }
-	var keys []store.Key
+	keyAt := func(item T, i int) port.Key { return port.Key{Place: firstUniqueKey + i, Text: keysOf(item)[i]} }
+	var keys []port.Key
 	for _, item := range items {
 		keys = append(keys, uniqueKeys(keysOf(item))...)
 	}
@@ -230,7 +230,7 @@ func withFreeKeys[T any](s *step, items []T, keysOf func(T) [2]string, optional 
 	if err != nil {
 		return nil, err
 	}
-	isUsed := func(key store.Key) bool {
+	isUsed := func(key port.Key) bool {
 		_, found := inUse[key]
 		return found && key.Text != ""
 	}

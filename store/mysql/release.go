@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
 )
@@ -41,7 +42,7 @@ func (d *database) Release(ctx context.Context, request store.ReleaseRequest) (i
 			}
 			delete(held, claim.DeliveryID)
 		}
-		args := named.Args{"delay": request.Delay, "reason": store.CleanText(request.Reason), "after_run": request.AfterRun}
+		args := named.Args{"delay": request.Delay, "reason": stored.CleanText(request.Reason), "after_run": request.AfterRun}
 		s.update(deliveries, releaseSQL, args, released...)
 		_, err = s.recordOutcomes(interrupted, cancels)
 		return len(released) + len(cancels), err

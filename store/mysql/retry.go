@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/flow/turns"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -96,7 +97,7 @@ func (s *step) lockKeysOfSettled(filter store.Filter, ofEvent string) ([]settled
 		return nil, err
 	}
 	found = cut(found, filter.Limit)
-	var keys []store.Key
+	var keys []port.Key
 	for _, a := range found {
 		keys = append(keys, uniqueKeys(a.keys)...)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -67,7 +68,7 @@ func (s *step) lockOwed(ids []int64, condition string, args named.Args) ([]row, 
 func (s *step) lockToSettle(filter store.Filter, condition string) ([]row, error) {
 	found, err := s.searchOwed(filter, condition)
 	if err == nil {
-		err = s.lockKeyRows(slices.Concat(column(found, func(k keyedRow) []store.Key { return uniqueKeys(k.keys) })...))
+		err = s.lockKeyRows(slices.Concat(column(found, func(k keyedRow) []port.Key { return uniqueKeys(k.keys) })...))
 	}
 	if err != nil {
 		return nil, err

@@ -4,10 +4,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
-	"github.com/waybill-go/waybill/store"
 )
 
 // This file lets the features with tables follow the rules of lock.go.
@@ -82,6 +82,6 @@ func (d *database) lockSQL(lock sqldb.RowLock) string {
 
 // LockNames implements sqldb.Locker.
 func (s *step) LockNames(names []string) error {
-	keys := column(names, func(name string) store.Key { return store.Key{Place: namedLock, Text: name} })
+	keys := column(names, func(name string) port.Key { return port.Key{Place: namedLock, Text: name} })
 	return s.lockKeyRowsWith(keys, s.lockAtOnce, nil)
 }

@@ -202,7 +202,7 @@ func TestFireWithFewRights(t *testing.T) {
 		if _, err := s.FireNow(t.Context(), uniqueJob{{"", "expired"}}); err != nil {
 			t.Fatal(err)
 		}
-		rows, err := s.TaskRows(nil)
+		rows, _, err := s.TaskRows(nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -240,12 +241,12 @@ func TestStoreFrom(t *testing.T) {
 	for name, st := range map[string]store.Store{
 		"the store": s, "a type that embeds it": struct{ *Store }{s}, "a wrapper": wrapped{s}, "two wrappers": &wrapped{&wrapped{s}},
 	} {
-		if found := StoreFrom(store.WithStore(t.Context(), st)); found != s {
+		if found := StoreFrom(port.WithStore(t.Context(), st)); found != s {
 			t.Errorf("%s: found %p, want %p", name, found, s)
 		}
 	}
 	for name, ctx := range map[string]context.Context{
-		"no store": t.Context(), "another store": store.WithStore(t.Context(), wrapped{}),
+		"no store": t.Context(), "another store": port.WithStore(t.Context(), wrapped{}),
 	} {
 		if found := StoreFrom(ctx); found != nil {
 			t.Errorf("%s: found %p", name, found)

@@ -2,6 +2,7 @@ package sqlite
 
 import (
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/flow/turns"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
@@ -36,7 +37,7 @@ func (s *step) recordExpiries(acks []store.Ack) (map[int64]turns.Ended, error) {
 			return nil, nil
 		}
 		seen[ack.DeliveryID] = true
-		list = append(list, []any{ack.DeliveryID, ack.ClaimedBy, ack.ClaimedAt.UnixMicro(), store.CleanText(ack.Error)})
+		list = append(list, []any{ack.DeliveryID, ack.ClaimedBy, ack.ClaimedAt.UnixMicro(), stored.CleanText(ack.Error)})
 	}
 	var ended []turns.Ended
 	if err := readRows(s, &ended, turns.ScanEnded, recordExpiriesSQL, named.Args{"acks": jsonArray(list), "now": s.now}); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -198,7 +199,7 @@ func TestStoreFrom(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		st := openFile(t, ":memory:", newRegistry())
 		err := st.Transaction(t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
-			inside := sqlite.StoreFrom(store.WithStore(ctx, in))
+			inside := sqlite.StoreFrom(port.WithStore(ctx, in))
 			if _, err := inside.FireNow(ctx, waybill.Event{Name: "fired", Payload: []byte(`{}`)}); err != nil {
 				return err
 			}
@@ -211,7 +212,7 @@ func TestStoreFrom(t *testing.T) {
 			t.Errorf("%s events are left of a transaction that was rolled back", got)
 		}
 		for _, wrapped := range []store.Store{struct{ *sqlite.Store }{st}, struct{ store.Store }{st}, &struct{ store.Store }{st}} {
-			if got := sqlite.StoreFrom(store.WithStore(t.Context(), wrapped)); got != st {
+			if got := sqlite.StoreFrom(port.WithStore(t.Context(), wrapped)); got != st {
 				t.Errorf("got %p, want the store in a %T", got, wrapped)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/calls/weigh"
 	"github.com/waybill-go/waybill/store"
 )
@@ -169,7 +170,7 @@ func (one result) inDoubt(receiver *waybill.Receiver, events int, now time.Time)
 	default:
 		ack.Error += fmt.Sprintf(" (in a call with %d events, which will be split)", events)
 	}
-	ack.Error = store.CleanText(ack.Error)
+	ack.Error = stored.CleanText(ack.Error)
 	return ack
 }
 

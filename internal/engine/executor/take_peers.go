@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/store"
 )
@@ -95,7 +96,7 @@ func (e *Executor) isOfAnotherStore(taken waybill.Taken) bool {
 	message := taken.Message
 	neverMade := taken.Refusal == waybill.RefusedMissing ||
 		(taken.Refusal != waybill.RefusedUnexplained && message.ClaimedAt.After(taken.Row.ClaimedAt))
-	isRelay := message.ClaimedBy == store.CleanText(message.ClaimedBy)
+	isRelay := message.ClaimedBy == stored.CleanText(message.ClaimedBy)
 	if !neverMade || !isRelay || time.Since(message.ClaimedAt) > time.Minute {
 		return false
 	}

@@ -57,7 +57,7 @@ func (e *Executor) refused(taken waybill.Taken, took time.Duration) {
 		e.releaseLater(log, taken.Row.Message, decline(unable, errAnswerLost, 0))
 	default:
 		log.Log(context.Background(), e.levelOfRefusal(taken), "message refused", "reason", taken.Refusal,
-			"claimed_by", store.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
+			"claimed_by", stored.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
 		e.reportOtherStore(taken)
 	}
 }

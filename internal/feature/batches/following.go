@@ -12,8 +12,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/flow"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
-	"github.com/waybill-go/waybill/store"
 )
 
 // Any relay can end a batch, even one that does not declare the receivers of the completion event, and the outcome must not
@@ -63,7 +63,7 @@ func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name st
 	if err != nil {
 		return following{}, err
 	}
-	if _, err := (store.Keys{}).Add(plan); err != nil {
+	if _, err := (port.Keys{}).Add(plan); err != nil {
 		return following{}, err
 	}
 	heartbeat.Fired(ctx, reg, plan)

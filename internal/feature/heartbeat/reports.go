@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/ambient/hint"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -138,7 +139,7 @@ func (r laneReporter) Fallback(reason error) {
 	defer r.mu.Unlock()
 	r.fallback = ""
 	if reason != nil {
-		r.fallback = store.CleanText(reason.Error())
+		r.fallback = stored.CleanText(reason.Error())
 	}
 }
 
@@ -150,7 +151,7 @@ func (r laneReporter) Down(reason error) {
 	}
 	delete(r.down, r.lane)
 	if reason != nil {
-		r.down[r.lane] = store.CleanText(reason.Error())
+		r.down[r.lane] = stored.CleanText(reason.Error())
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/cronspec"
 	"github.com/waybill-go/waybill/internal/base/panics"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -147,7 +148,7 @@ func (r *Runner) report(e *entry, err error) {
 	defer r.mu.Unlock()
 	delete(r.errors, e.Name)
 	if err != nil {
-		r.errors[e.Name] = store.CleanText(err.Error())
+		r.errors[e.Name] = stored.CleanText(err.Error())
 	} else if e.ignored != "" {
 		r.errors[e.Name] = NoReceiver + " " + e.ignored
 	}

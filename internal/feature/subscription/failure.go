@@ -9,7 +9,6 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
-	"github.com/waybill-go/waybill/store"
 )
 
 // These say how long a placeholder of an ordered receiver keeps its place while it fails. All keys wait for it, because
@@ -84,7 +83,7 @@ func (b *Batch) postpone(ctx context.Context, planned Planned, failed []failedPl
 		}
 		statements = append(statements, sqldb.Exec(feature.SQL(b.db).postponePlaceholder, named.Args{
 			"id":       p.id,
-			"error":    store.CleanText(p.err.Error()),
+			"error":    stored.CleanText(p.err.Error()),
 			"wait":     p.wait.Microseconds(),
 			"unwanted": p.unwanted,
 		}))

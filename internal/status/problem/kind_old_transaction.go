@@ -6,7 +6,7 @@ import (
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/store"
 )
 
 const OldTransaction Kind = "old_transaction"
@@ -86,7 +86,7 @@ func idleTransaction(s *read.State) []Finding {
 }
 
 // endTransaction returns no remedy if the session is unknown.
-func endTransaction(of port.Holder, firstAdvice string) Remedy {
+func endTransaction(of store.Holder, firstAdvice string) Remedy {
 	switch {
 	case of.Connection != 0:
 		return Remedy{ // MySQL's client doesn't accept a URL, so this can't be a command for a shell

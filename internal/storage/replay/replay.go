@@ -95,7 +95,7 @@ type Replay struct {
 
 // New refuses a receiver that is not declared.
 func New(reg *waybill.Registry, receiver string, filter store.EventFilter) (*Replay, error) {
-	declared, alone, err := store.ForReplay(reg, receiver)
+	declared, alone, err := Receiver(reg, receiver)
 	if err != nil {
 		return nil, err
 	}

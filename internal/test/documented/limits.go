@@ -60,7 +60,7 @@ var limitsOfPackages = map[string][]string{
 	"execreceiver": {"each output of a command"},
 	"incoming":     {"incoming row"},
 	"worker":       {"stored answer"},
-	"store":        {"stored error"},
+	"stored":       {"stored error"},
 }
 
 // Limit is a row of the page.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -41,8 +42,8 @@ func (t *statement) ack(ack store.Ack) store.AckResult {
 	case ran:
 		row.Attempts++
 	}
-	row.LastError, row.LeaseExpiresAt = store.CleanText(ack.Error), time.Time{}
-	answer := store.CleanText(ack.Answer)
+	row.LastError, row.LeaseExpiresAt = stored.CleanText(ack.Error), time.Time{}
+	answer := stored.CleanText(ack.Answer)
 	if ack.Status != waybill.Pending {
 		t.settle(row, ack.Outcome(), answer)
 		return store.Recorded

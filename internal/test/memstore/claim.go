@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -111,7 +112,7 @@ func (s *Store) Release(ctx context.Context, request store.ReleaseRequest) (int,
 				row.Starts--
 			}
 			row.Status, row.EnqueuedAt, row.TakenAt, row.LeaseExpiresAt = pending, time.Time{}, time.Time{}, time.Time{}
-			row.LastError = cmp.Or(store.CleanText(request.Reason), row.LastError)
+			row.LastError = cmp.Or(stored.CleanText(request.Reason), row.LastError)
 			if request.Delay > 0 {
 				row.AvailableAt = t.now.Add(request.Delay)
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -18,7 +19,7 @@ func (s *Store) Fire(ctx context.Context, tx waybill.Tx, event any) (int64, erro
 	if !ok {
 		return 0, fmt.Errorf("fire %T: %T is not a transaction of this store", event, tx)
 	}
-	return store.FirstID(in.FireAll(ctx, event))
+	return port.FirstID(in.FireAll(ctx, event))
 }
 
 func (s *Store) FireAll(ctx context.Context, events ...any) ([]int64, error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -96,7 +97,7 @@ func (s *Store) Cancel(ctx context.Context, filter store.Filter) (cancelled, bus
 }
 
 func (s *Store) Replay(ctx context.Context, receiver string, filter store.EventFilter) (int, error) {
-	_, alone, err := store.ForReplay(s.info.Registry, receiver)
+	_, alone, err := replay.Receiver(s.info.Registry, receiver)
 	if err != nil {
 		return 0, err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -30,7 +31,7 @@ func (s *Store) Pause(ctx context.Context, request store.PauseRequest) (store.Pa
 		}
 		pause := store.Pause{
 			Lane: request.Lane, Receiver: request.Receiver, Since: t.now, Cause: request.Cause,
-			By: store.CleanText(request.By), Reason: store.CleanText(request.Reason),
+			By: stored.CleanText(request.By), Reason: stored.CleanText(request.Reason),
 		}
 		if request.For > 0 {
 			pause.Until = t.now.Add(max(request.For, time.Microsecond))

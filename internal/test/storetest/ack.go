@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -111,7 +112,7 @@ var ackCases = slices.Concat(outcomeCases(), []testCase{
 		b.ack(acks...)
 		for i, text := range texts {
 			got := b.delivery(taken[i].ID)
-			equal(b, "last error and answer", [2]string{got.LastError, got.Answer}, [2]string{store.CleanText(text), store.CleanText(text)})
+			equal(b, "last error and answer", [2]string{got.LastError, got.Answer}, [2]string{stored.CleanText(text), stored.CleanText(text)})
 		}
 	}},
 	{"remembers the first of several deferrals until a run ends in another way", func(b *testBundle) {

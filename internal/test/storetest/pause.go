@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -147,7 +148,7 @@ var pauseCases = []testCase{
 		request := byWorker("mail", time.Nanosecond)
 		request.By, request.Reason = "wor\x00ker", "\xff\xfe 日本語 'quoted' \""+strings.Repeat("ü", 5000)
 		got := b.pause(request)
-		equal(b, "by and reason", [2]string{got.By, got.Reason}, [2]string{store.CleanText(request.By), store.CleanText(request.Reason)})
+		equal(b, "by and reason", [2]string{got.By, got.Reason}, [2]string{stored.CleanText(request.By), stored.CleanText(request.Reason)})
 		if got.Until.IsZero() {
 			b.Fatal("a pause of a nanosecond has no end")
 		}

@@ -1,4 +1,4 @@
-package store
+package stored
 
 import (
 	"strings"
@@ -6,7 +6,7 @@ import (
 
 const maxTextLength = 2000
 
-// CleanText is plumbing for stores. It returns text that every database can hold: valid UTF-8 without NUL, and at
+// CleanText returns text that every database can hold: valid UTF-8 without NUL, and at
 // most 2,000 bytes. An error text that the database refused would fail a whole batch.
 func CleanText(text string) string {
 	text = strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\x00", "\uFFFD")

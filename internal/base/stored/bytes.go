@@ -1,4 +1,4 @@
-package store
+package stored
 
 import (
 	"encoding/json"
@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// EncodeBytes is plumbing for the outboxes. It returns any bytes as the payload of an event, and their encoding.
+// EncodeBytes returns any bytes as the payload of an event, and their encoding.
 // JSON stays as it is, so that operators can read it and search in it.
 func EncodeBytes(data []byte) (payload json.RawMessage, encoding string) {
 	switch {
@@ -20,7 +20,7 @@ func EncodeBytes(data []byte) (payload json.RawMessage, encoding string) {
 	return data, "json"
 }
 
-// DecodeBytes is plumbing for the outboxes. It returns what EncodeBytes was given.
+// DecodeBytes returns what EncodeBytes was given.
 func DecodeBytes(payload json.RawMessage, encoding string) (data []byte, err error) {
 	switch encoding {
 	case "json":

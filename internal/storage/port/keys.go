@@ -1,4 +1,4 @@
-package store
+package port
 
 import (
 	"fmt"
@@ -6,7 +6,7 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// Key is plumbing for stores. It is a key that only one event can have. Place 0 has the dedupe keys. Places 1 and 2
+// Key is a key that only one event can have. Place 0 has the dedupe keys. Places 1 and 2
 // have the first and the second unique keys of deliveries.
 type Key struct {
 	Place int
@@ -22,7 +22,7 @@ func (k Key) InUse() error {
 	return fmt.Errorf("%s %w", kind, &waybill.DuplicateError{Key: k.Text})
 }
 
-// Keys is plumbing for stores. It collects the keys of all events in one call.
+// Keys collects the keys of all events in one call.
 type Keys map[Key]bool
 
 // Add returns the keys of the next event, or an error if the call has one of them twice.
