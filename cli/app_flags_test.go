@@ -24,11 +24,11 @@ import (
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/files"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/spellings"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
-	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/web"
 )
@@ -283,14 +283,14 @@ func TestPrintedValuesAreRead(t *testing.T) {
 	t.Parallel()
 	now := spellings.Moment
 	for _, d := range []time.Duration{232 * time.Millisecond, 68 * time.Second, 15 * time.Minute, 39 * time.Hour, 2000 * 24 * time.Hour} {
-		for _, text := range []string{d.String(), ops.Span(d), planner.Span(d.Seconds()), planner.Length(d.Seconds()), planner.Short(d.Seconds())} {
+		for _, text := range []string{d.String(), phrase.Span(d), planner.Span(d.Seconds()), planner.Length(d.Seconds()), planner.Short(d.Seconds())} {
 			if got, err := parse.Duration(text); got != d {
 				t.Errorf("%q is %s, %v; want %s", text, got, err, d)
 			}
 		}
 		at := now.Add(-d).Truncate(time.Second)
-		if got, err := parse.Since(ops.Clock(at, now)+" UTC", now); !got.Equal(at) {
-			t.Errorf("%q is %s, %v", ops.Clock(at, now), got, err)
+		if got, err := parse.Since(phrase.Clock(at, now)+" UTC", now); !got.Equal(at) {
+			t.Errorf("%q is %s, %v", phrase.Clock(at, now), got, err)
 		}
 		n := int(d.Seconds())
 		if got, err := parse.Int(words.Grouped(n)); got != n || err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/escape"
-	"github.com/waybill-go/waybill/ops"
 )
 
 // table aligns text to the left and numbers to the right.
@@ -141,7 +140,7 @@ func plural[N int | int64](n N, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// receiverCell is ops.ReceiverName for a table. It has "queue:bulk" as one word, because scripts count the fields.
+// receiverCell is stored.ShownName for a table. It has "queue:bulk" as one word, because scripts count the fields.
 func receiverCell(key string) string {
 	if queue := stored.AsynqQueue(key); queue != "" {
 		return "queue:" + queue
@@ -169,5 +168,5 @@ func since(at, now time.Time) string {
 	if at.IsZero() {
 		return "-"
 	}
-	return ops.Span(now.Sub(at))
+	return phrase.Span(now.Sub(at))
 }

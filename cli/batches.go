@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -93,7 +94,7 @@ func printBatchTable(out io.Writer, page []ops.Batch, now time.Time) {
 	table := newTable(5, "BATCH", "NAME", "STATE", "COMPLETION EVENT", "STARTED (UTC)",
 		"MEMBERS", "UNFINISHED", "SUCCEEDED", "FAILED", "CANCELLED")
 	for _, b := range page {
-		table.add(b.ID, ops.Brief(b.Name), b.State, stored.ShownName(b.Then), ops.Clock(b.CreatedAt, now),
+		table.add(b.ID, phrase.Brief(b.Name), b.State, stored.ShownName(b.Then), phrase.Clock(b.CreatedAt, now),
 			b.Members, b.Owed, b.Succeeded, b.Failed, b.Cancelled)
 	}
 	table.print(out)

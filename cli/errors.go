@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -43,7 +46,7 @@ the tasks or messages that had the error.`,
 		var none string
 		if batch == 0 {
 			since = cmp.Or(since, now.Add(-time.Hour))
-			none = fmt.Sprintf("no attempt has failed since %s UTC", ops.Clock(since, now))
+			none = fmt.Sprintf("no attempt has failed since %s UTC", phrase.Clock(since, now))
 			causes, err = ops.Errors(cmd.Context(), st, since)
 		} else if err = a.noteNestedFailures(cmd, st, store.Filter{Batch: batch}); err == nil {
 			none = fmt.Sprintf("no matching delivery of batch %d is still failed", batch)
@@ -53,7 +56,7 @@ the tasks or messages that had the error.`,
 			return err
 		}
 		if receiver != "" {
-			key, err := ops.ReceiverKey(cmd.Context(), st, receiver)
+			key, err := pages.ReceiverKey(cmd.Context(), st, receiver)
 			if err != nil {
 				return err
 			}
@@ -80,9 +83,9 @@ func typesCell(types *[]string) string {
 		return "-"
 	}
 	if more := len(*types) - shown; more > 0 {
-		return fmt.Sprintf("%s,+%d", ops.Brief(strings.Join((*types)[:shown], ",")), more)
+		return fmt.Sprintf("%s,+%d", phrase.Brief(strings.Join((*types)[:shown], ",")), more)
 	}
-	return ops.Brief(strings.Join(*types, ","))
+	return phrase.Brief(strings.Join(*types, ","))
 }
 
 func printCauses(out io.Writer, causes []ops.Cause, none string, now time.Time) {
@@ -101,12 +104,12 @@ func printCauses(out io.Writer, causes []ops.Cause, none string, now time.Time) 
 	for _, cause := range causes {
 		cells := []any{
 			receiverCell(cause.Receiver), cause.Attempts, cause.Failed,
-			ops.Clock(cause.First, now), ops.Clock(cause.Last, now), cause.Delivery,
+			phrase.Clock(cause.First, now), phrase.Clock(cause.Last, now), cause.Delivery,
 		}
 		if hasTypes {
 			cells = append(cells, typesCell(cause.Types))
 		}
-		table.add(append(cells, ops.Brief(cause.Error))...)
+		table.add(append(cells, phrase.Brief(cause.Error))...)
 	}
 	table.print(out)
 	named := map[string]bool{}
@@ -114,7 +117,7 @@ func printCauses(out io.Writer, causes []ops.Cause, none string, now time.Time) 
 		if cause.Worker != "" && !named[cause.Receiver] {
 			named[cause.Receiver] = true
 			fmt.Fprintf(out, "\nNearly all recent failures of %s were on the worker %s, while other workers succeeded.\n",
-				printable(ops.ReceiverName(cause.Receiver)), printable(cause.Worker))
+				printable(stored.ShownName(cause.Receiver)), printable(cause.Worker))
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -80,12 +81,12 @@ func printIncoming(out io.Writer, rows []ops.IncomingRow, now time.Time) {
 	for _, row := range rows {
 		due, next := "-", "now"
 		if !row.DueAt.IsZero() {
-			due = ops.Clock(row.DueAt, now)
+			due = phrase.Clock(row.DueAt, now)
 		}
 		if row.RetryAt.After(now) {
-			next = ops.Clock(row.RetryAt, now)
+			next = phrase.Clock(row.RetryAt, now)
 		}
-		table.add(row.ID, ops.Brief(row.Name), ops.Clock(row.InsertedAt, now), due, next, ops.Brief(row.Error))
+		table.add(row.ID, phrase.Brief(row.Name), phrase.Clock(row.InsertedAt, now), due, next, phrase.Brief(row.Error))
 	}
 	table.print(out)
 	for _, row := range rows {

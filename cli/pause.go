@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/escape"
@@ -82,10 +83,10 @@ func (a *app) withSubject(cmd *cobra.Command, args []string, s *pauseSubject, f 
 	return a.withStore(cmd, func(st store.Store) (err error) {
 		switch {
 		case s.target != "": // only receivers have keys
-			s.receiver, err = ops.ReceiverKey(cmd.Context(), st, cmp.Or(s.receiver, name))
+			s.receiver, err = pages.ReceiverKey(cmd.Context(), st, cmp.Or(s.receiver, name))
 		case s.receiver != "":
 			s.lane = name
-			s.receiver, err = ops.ReceiverKey(cmd.Context(), st, s.receiver)
+			s.receiver, err = pages.ReceiverKey(cmd.Context(), st, s.receiver)
 		default:
 			err = s.setName(cmd, st, name)
 		}
@@ -99,7 +100,7 @@ func (a *app) withSubject(cmd *cobra.Command, args []string, s *pauseSubject, f 
 // setName reads a name without a flag. It warns if an Asynq queue has the name too, and is not meant.
 func (s *pauseSubject) setName(cmd *cobra.Command, st store.Store, name string) (err error) {
 	ctx, queue := cmd.Context(), stored.AsynqOutbox(name)
-	s.lane, s.receiver, err = ops.LaneOrReceiver(ctx, st, name)
+	s.lane, s.receiver, err = pages.LaneOrReceiver(ctx, st, name)
 	if err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (s *pauseSubject) setName(cmd *cobra.Command, st store.Store, name string) 
 			s.lane, s.receiver = name, ""
 		}
 	}
-	found, err := ops.ReceiverKey(ctx, st, ops.ReceiverName(queue))
+	found, err := pages.ReceiverKey(ctx, st, stored.ShownName(queue))
 	if found == queue && s.receiver != queue {
 		s.warnings = []string{"this does not affect queue " + name + ": for that, write --queue " + escape.Shell(name)}
 	}
@@ -157,14 +158,14 @@ func (s pauseSubject) stillRunning(ctx context.Context, st store.Store) (warning
 		inLane := s.receiver == "" && r.Pause != nil && r.Pause.Lane == s.lane
 		if n := runs[r.Receiver]; n > 0 && (inLane || r.Receiver == s.receiver) {
 			warnings = append(warnings, fmt.Sprintf("%s of %s will continue; `bridge cancel --running` interrupts and cancels runs",
-				plural(n, "run", "runs"), ops.ReceiverName(r.Receiver)))
+				plural(n, "run", "runs"), stored.ShownName(r.Receiver)))
 		}
 	}
 	return warnings
 }
 
 func targetText(lane, receiver string) string {
-	if name := ops.ReceiverName(receiver); name != receiver { // as in "queue bulk"
+	if name := stored.ShownName(receiver); name != receiver { // as in "queue bulk"
 		return printable(name)
 	}
 	if receiver != "" {
@@ -176,9 +177,9 @@ func targetText(lane, receiver string) string {
 func pauseText(pause store.Pause, now time.Time) string {
 	end := "until it is resumed"
 	if !pause.Until.IsZero() {
-		end = fmt.Sprintf("until %s UTC, %s from now", ops.Clock(pause.Until, now), ops.Span(pause.Left))
+		end = fmt.Sprintf("until %s UTC, %s from now", phrase.Clock(pause.Until, now), phrase.Span(pause.Left))
 	}
-	paused, why := " is paused ", fmt.Sprintf("by %s at %s UTC", printable(pause.By), ops.Clock(pause.Since, now))
+	paused, why := " is paused ", fmt.Sprintf("by %s at %s UTC", printable(pause.By), phrase.Clock(pause.Since, now))
 	switch pause.Cause {
 	case store.Throttled:
 		paused, why = " is paused automatically ", "because its destination asked Waybill to wait"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -47,11 +48,11 @@ func printProcesses(out io.Writer, report *ops.Report) {
 		if process.Kind == "worker" {
 			slots, busy = fmt.Sprint(process.Slots), fmt.Sprint(process.Running)
 		}
-		up := ops.Span(report.At.Sub(process.StartedAt))
+		up := phrase.Span(report.At.Sub(process.StartedAt))
 		if process.Lost {
 			up, busy = "-", "-"
 		}
-		table.add(ops.ProcessName(process.ID), process.Kind, strings.Join(process.Lanes, " "), slots, busy, up,
+		table.add(phrase.ProcessName(process.ID), process.Kind, strings.Join(process.Lanes, " "), slots, busy, up,
 			cmp.Or(process.Version, "-"), len(process.Receivers), processNote(report, process))
 	}
 	table.print(out)
@@ -65,10 +66,10 @@ func processNote(report *ops.Report, process ops.Process) string {
 	var notes []string
 	if process.Lost {
 		notes = append(notes, fmt.Sprintf("ENDED: no heartbeat since %s, so it was killed or can't write to the database",
-			ops.Clock(process.SeenAt, report.At)))
+			phrase.Clock(process.SeenAt, report.At)))
 	}
 	if silent := report.At.Sub(process.SeenAt); !process.Lost && silent > missedHeartbeat {
-		notes = append(notes, "no heartbeat for "+ops.Span(silent))
+		notes = append(notes, "no heartbeat for "+phrase.Span(silent))
 	}
 	if process.Kind == "worker" && !process.Lost && !process.QuickRecovery {
 		notes = append(notes, "if it is killed, its runs only restart once their leases expire")
@@ -78,13 +79,13 @@ func processNote(report *ops.Report, process ops.Process) string {
 	}
 	if queue := process.Queue; queue != nil && !process.Lost {
 		if queue.Down != "" {
-			notes = append(notes, "QUEUE DOWN: "+ops.Brief(queue.Down))
+			notes = append(notes, "QUEUE DOWN: "+phrase.Brief(queue.Down))
 		}
 		if queue.Fallback != "" {
-			notes = append(notes, "using the fallback queue: "+ops.Brief(queue.Fallback))
+			notes = append(notes, "using the fallback queue: "+phrase.Brief(queue.Fallback))
 		}
 		if queue.Polling != "" {
-			notes = append(notes, "polling, because it can't get notifications: "+ops.Brief(queue.Polling))
+			notes = append(notes, "polling, because it can't get notifications: "+phrase.Brief(queue.Polling))
 		}
 	}
 	return strings.Join(notes, "; ")

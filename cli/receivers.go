@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -163,7 +164,7 @@ func printSuccesses(cmd *cobra.Command, st store.Store, quietFor time.Duration) 
 	}
 	return printAs(cmd, successes, func(out io.Writer) {
 		if len(successes) == 0 && quietFor > 0 {
-			fmt.Fprintln(out, "no receiver has been quiet for", ops.Span(quietFor))
+			fmt.Fprintln(out, "no receiver has been quiet for", phrase.Span(quietFor))
 			return
 		}
 		receiver := receiverHeading(successes, func(s ops.Success) string { return s.Receiver })
@@ -171,7 +172,7 @@ func printSuccesses(cmd *cobra.Command, st store.Store, quietFor time.Duration) 
 		for _, success := range successes {
 			at, ago := "never", "-"
 			if last := success.Last; last != nil {
-				at, ago = last.Format("2006-01-02 15:04"), ops.Span(now.Sub(*last))
+				at, ago = last.Format("2006-01-02 15:04"), phrase.Span(now.Sub(*last))
 			}
 			table.add(receiverCell(success.Receiver), cmp.Or(success.Lane, "-"), at, ago)
 		}

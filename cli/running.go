@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -47,9 +48,9 @@ func printSlots(out io.Writer, slots *ops.Slots) {
 		for _, r := range slots.Receivers {
 			note := r.Limited
 			if r.Pause != nil {
-				note = "paused by " + r.Pause.By + ": " + ops.Brief(r.Pause.Reason)
+				note = "paused by " + r.Pause.By + ": " + phrase.Brief(r.Pause.Reason)
 				if r.Pause.Cause != "" {
-					note = strings.ReplaceAll(r.Pause.Cause, "_", " ") + ": " + ops.Brief(r.Pause.Reason)
+					note = strings.ReplaceAll(r.Pause.Cause, "_", " ") + ": " + phrase.Brief(r.Pause.Reason)
 				}
 			}
 			table.add(receiverCell(r.Receiver), r.Running, since(r.RunningSince, slots.At),
@@ -63,13 +64,13 @@ func printSlots(out io.Writer, slots *ops.Slots) {
 	fmt.Fprintln(out)
 	table := newTable(5, "DELIVERY", receiver, "WORKER", "RUNNING", "LEASE")
 	for _, run := range slots.Runs[:min(len(slots.Runs), shownRuns)] {
-		worker := ops.ProcessName(run.ClaimedBy)
+		worker := phrase.ProcessName(run.ClaimedBy)
 		if run.Lost {
 			worker += " (ended)"
 		}
 		lease := "expired"
 		if left := run.LeaseEndsAt.Sub(slots.At); left > 0 {
-			lease = ops.Span(left) + " left"
+			lease = phrase.Span(left) + " left"
 		}
 		table.add(run.ID, receiverText(run.Receiver, run.Target), worker, since(run.TakenAt, slots.At), lease)
 	}

@@ -164,7 +164,7 @@ func scheduleTime(at time.Time) string {
 }
 
 func overdueBy(seconds float64) string {
-	return "OVERDUE by " + ops.Span(time.Duration(seconds*float64(time.Second)))
+	return "OVERDUE by " + phrase.Span(time.Duration(seconds*float64(time.Second)))
 }
 
 // scheduleNote says what is special about a schedule.
@@ -187,7 +187,7 @@ func scheduleNote(s ops.Schedule) string {
 		notes = append(notes, keyNotes(*s.Keys)...)
 	}
 	if s.Error != "" {
-		notes = append(notes, "FAILS: "+ops.Brief(s.Error))
+		notes = append(notes, "FAILS: "+phrase.Brief(s.Error))
 	}
 	if s.OtherSpec != "" {
 		notes = append(notes, "DIFFERS: some relays have "+s.OtherSpec)
@@ -199,7 +199,7 @@ func scheduleNote(s ops.Schedule) string {
 }
 
 func runNote(run ops.ScheduleRun) string {
-	request := fmt.Sprintf("the run that %s requested at %s", ops.Brief(run.By), run.At.UTC().Format(time.DateTime))
+	request := fmt.Sprintf("the run that %s requested at %s", phrase.Brief(run.By), run.At.UTC().Format(time.DateTime))
 	switch {
 	case run.DoneAt.IsZero():
 		return request + " waits"

@@ -21,7 +21,7 @@ func keyNotes(keys ops.ScheduleKeys) (notes []string) {
 	}
 	if keys.Failing > 0 {
 		notes = append(notes, fmt.Sprintf("FAILS for %s, starting with %s: %s",
-			phrase.ScheduleKeys(keys.Failing), ops.Brief(keys.FailingKey), ops.Brief(keys.Error)))
+			phrase.ScheduleKeys(keys.Failing), phrase.Brief(keys.FailingKey), phrase.Brief(keys.Error)))
 	}
 	return notes
 }

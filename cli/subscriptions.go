@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -45,10 +46,10 @@ func printSubscriptions(out io.Writer, all []ops.Subscription, now time.Time) {
 	for _, s := range all {
 		served := "now"
 		if !s.Served {
-			served = ops.Clock(s.ServedAt, now)
+			served = phrase.Clock(s.ServedAt, now)
 		}
-		table.add(s.Receiver, strings.Join(s.Events, ", "), ops.Clock(s.Since, now), served,
-			s.Unplanned, since(s.UnplannedSince, now), ops.Brief(s.Error))
+		table.add(s.Receiver, strings.Join(s.Events, ", "), phrase.Clock(s.Since, now), served,
+			s.Unplanned, since(s.UnplannedSince, now), phrase.Brief(s.Error))
 	}
 	table.print(out)
 }

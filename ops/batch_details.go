@@ -94,7 +94,7 @@ func (b *BatchDetails) noteFailedCompletion(ctx context.Context, st store.Store)
 // BatchErrors groups the deliveries of a batch that are still failed by receiver and cause, as [Errors] does, with the
 // largest group first. It reads at most the newest 10,000 of them.
 func BatchErrors(ctx context.Context, st store.Store, id int64) ([]Cause, error) {
-	filter := store.Filter{Batch: id, Status: waybill.Failed, Limit: countedUpTo}
+	filter := store.Filter{Batch: id, Status: waybill.Failed, Limit: 10_000}
 	if err := read.CheckBatch(ctx, st, filter); err != nil || id == 0 {
 		return nil, typed(cmp.Or(err, read.UnknownBatch(id)))
 	}

@@ -14,20 +14,15 @@
 //
 // If a request is invalid, or refers to something that doesn't exist, you get an [InputError] or a [NotFoundError].
 //
-// # Plumbing
-//
-// Names that are marked as plumbing are only exported for the commands and the dashboard. They won't be removed, but
-// the wording of their texts may change.
-//
 // # Source
 //
 // The files action*.go change something, and record who did it. attempt.go retries one delivery and waits for the
-// result. The other files only read. A query is in the file of its result's type, and most of the plumbing is in
-// page_*.go. Package internal/status/selection turns an operator's selection into the arguments of these functions.
+// result. The other files only read, and a query is in the file of its result's type. Package internal/status/selection
+// turns an operator's selection into the arguments of these functions.
 //
 // Longer calculations and shared reads are in these packages, where imports point only downwards:
 //
-//	internal/status/show        explains why a delivery waits, and calculates the traffic of each minute
+//	internal/status/show     explains why a delivery waits, and calculates the traffic of each minute
 //	internal/status/problem  has a file for each kind of problem, and its comment explains how to add one
 //	internal/status/read     reads the store into a value that does not change afterwards
 //	internal/status/phrase   texts that several of them need

@@ -83,13 +83,12 @@ func Measure(ctx context.Context, st store.Store, queue backend.TaskBackend, nam
 		return running, err
 	}
 	if known := leasedLanes(&now.Overview); !slices.Contains(known, name) {
-		return running, UnknownLane(name, known)
+		return running, typed(read.UnknownLane(name, known))
 	}
 	return measureLane(ctx, st, queue, now, name, surveyedIDs)
 }
 
-// MeasureLanes is plumbing for the dashboard. It is Measure for all lanes that are in use, or for the only one, but it
-// counts the deliveries just once.
+// MeasureLanes is Measure for all lanes that are in use, or for the only one, but it counts the deliveries just once.
 func MeasureLanes(ctx context.Context, st store.Store, queue backend.TaskBackend) (map[string]Measurement, error) {
 	now, err := read.BacklogOf(ctx, st, read.Exact)
 	if err != nil {

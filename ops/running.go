@@ -53,9 +53,9 @@ func Running(ctx context.Context, st store.Store) (*Slots, error) {
 }
 
 // Running is the function Running at the time of the report, so it doesn't count the deliveries again.
-// It is plumbing for the commands and the dashboard.
 func (r *Report) Running(ctx context.Context) (*Slots, error) {
-	return slotsOf(ctx, r.store, &r.state.Backlog)
+	state, st := read.SourceOf(r)
+	return slotsOf(ctx, st, &state.Backlog)
 }
 
 func slotsOf(ctx context.Context, st store.Store, now *read.Backlog) (*Slots, error) {

@@ -6,20 +6,20 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/store"
 )
 
-func (b *storeBundle) countByStatus(filter store.Filter) map[waybill.Status]ops.StatusCount {
+func (b *storeBundle) countByStatus(filter store.Filter) map[waybill.Status]pages.StatusCount {
 	b.Helper()
-	counts, err := ops.CountByStatus(b.Context(), b, filter)
+	counts, err := pages.CountByStatus(b.Context(), b, filter)
 	b.must(err)
 	return counts
 }
 
 func TestCountsAreExactOrALowerBound(t *testing.T) {
-	exactly := func(n int) ops.StatusCount { return ops.StatusCount{Deliveries: n, Exact: true} }
-	atLeast := func(n int) ops.StatusCount { return ops.StatusCount{Deliveries: n} }
+	exactly := func(n int) pages.StatusCount { return pages.StatusCount{Deliveries: n, Exact: true} }
+	atLeast := func(n int) pages.StatusCount { return pages.StatusCount{Deliveries: n} }
 	succeeded := store.Ack{Status: waybill.Succeeded}
 	onEachStore(t, func(b *storeBundle) {
 		b.fire(3)
@@ -27,7 +27,7 @@ func TestCountsAreExactOrALowerBound(t *testing.T) {
 		b.fire(2)
 		b.end("crm", succeeded)
 		b.fire(1)
-		equal(b, "a small outbox", b.countByStatus(store.Filter{}), map[waybill.Status]ops.StatusCount{
+		equal(b, "a small outbox", b.countByStatus(store.Filter{}), map[waybill.Status]pages.StatusCount{
 			"": exactly(6), waybill.Failed: exactly(3), waybill.Pending: exactly(1), waybill.Succeeded: exactly(2),
 			waybill.Queued: exactly(0), waybill.Running: exactly(0), waybill.Cancelled: exactly(0),
 		})

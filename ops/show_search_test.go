@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -15,15 +16,15 @@ func TestFindNamesOfTasks(t *testing.T) {
 		b.enqueue(1, plain, "email:send:later", "email:send:later", false)
 		b.enqueue(3, keyed, "email:send", "acme", false)
 		b.enqueue(1, keyed, `say "hi"`, "crm", false)
-		for word, want := range map[string][]ops.Name{
-			"email:send": {{Kind: ops.KindTaskType, Value: "email:send"}},
-			"LATER":      {{Kind: ops.KindTaskType, Value: "email:send:later"}},
-			"bulk":       {{Kind: ops.KindReceiver, Value: plain}},
-			"queue bulk": {{Kind: ops.KindReceiver, Value: plain}},
-			"crm":        {{Kind: ops.KindKey, Value: "crm"}, {Kind: ops.KindReceiver, Value: "crm"}},
+		for word, want := range map[string][]pages.Name{
+			"email:send": {{Kind: pages.KindTaskType, Value: "email:send"}},
+			"LATER":      {{Kind: pages.KindTaskType, Value: "email:send:later"}},
+			"bulk":       {{Kind: pages.KindReceiver, Value: plain}},
+			"queue bulk": {{Kind: pages.KindReceiver, Value: plain}},
+			"crm":        {{Kind: pages.KindKey, Value: "crm"}, {Kind: pages.KindReceiver, Value: "crm"}},
 			"asynq":      nil,
 		} {
-			got, err := ops.FindNames(b.Context(), b, word)
+			got, err := pages.FindNames(b.Context(), b, word)
 			b.must(err)
 			equal(b, word, got, want)
 		}

@@ -37,9 +37,10 @@ type Report struct {
 	OpenBatches    int `json:"open_batches,omitempty"`
 	BlockedBatches int `json:"blocked_batches,omitempty"` // open ones whose failures have to be retried or dismissed
 
-	state read.State // for the methods
-	store store.Store
+	withSource
 }
+
+type withSource = read.Source
 
 // Problem is something that an operator should look at. Kind is a word such as no_relay, failing or late.
 // docs/operate/runbook.md lists all kinds, the most urgent first.
@@ -116,8 +117,8 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 		Incoming: Incoming(state.Incoming), Schedules: schedulesOf(state.Schedules, state.At), Warnings: state.Warnings,
 		// These are not null in JSON.
 		Problems: []Problem{}, Receivers: []*Receiver{}, Processes: []Process{}, Lost: []Process{},
-		Pauses: append([]store.Pause{}, state.Pauses...),
-		state:  *state, store: st,
+		Pauses:     append([]store.Pause{}, state.Pauses...),
+		withSource: read.NewSource(state, st),
 	}
 	r.Hints = verdict.Hints(state)
 	r.OpenBatches, r.BlockedBatches = problem.CountBatches(state)
@@ -177,6 +178,3 @@ func RelayRuns(ctx context.Context, st store.Store) (bool, error) {
 	}
 	return slices.ContainsFunc(now.Processes, func(p store.Process) bool { return p.Kind == "relay" }), nil
 }
-
-// ResumeCommand returns the command line that ends a pause. It is plumbing for the commands and the dashboard.
-func (r *Report) ResumeCommand(pause store.Pause) string { return r.state.ResumeCommand(pause) }

@@ -15,7 +15,7 @@ import (
 type Receiver struct {
 	Key  string `json:"receiver"`
 	Lane string `json:"lane"` // empty if it is unknown
-	Name string `json:"name"` // for people: see ReceiverName
+	Name string `json:"name"` // for people, as in "queue bulk" for a queue of an Asynq Outbox
 	// AsynqQueue is set for a queue of an Asynq Outbox. TaskTypes has its owed and failed tasks, sorted by type.
 	AsynqQueue string     `json:"asynq_queue,omitempty"`
 	TaskTypes  []TaskType `json:"task_types,omitempty"`
@@ -49,8 +49,6 @@ type Receiver struct {
 	Pause     *store.Pause `json:"pause"`           // null unless the receiver itself is paused
 	Flow      *Flow        `json:"flow,omitempty"`  // the order and the limits in force
 	Waits     *Waits       `json:"waits,omitempty"` // only with keys or limits
-
-	state read.Receiver // for the methods of Report
 }
 
 // Forecast says how fast a receiver works, and when it will be done.
@@ -98,7 +96,6 @@ func receiverOf(state *read.State, r *read.Receiver, outlook problem.Outlook) *R
 			InPerMinute: r.InPerMinute, DonePerMinute: r.DonePerMinute,
 			DoneIn: outlook.DoneIn.Seconds(), State: outlook.State,
 		},
-		state: *r,
 	}
 	lastHour := state.Outcomes(r, read.TallySpan)
 	shown.ExpiredLastHour, shown.CancelledLastHour = lastHour.ExpiredDeliveries, lastHour.Cancelled+lastHour.Withdrawn

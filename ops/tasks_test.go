@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -103,7 +104,7 @@ func TestReceiverKeyPrefersAReceiverToAQueue(t *testing.T) {
 		for typed, want := range map[string]string{
 			"bulk": bulk, "queue bulk": bulk, bulk: bulk, "crm": "crm", "queue crm": crm, "bluk": "bluk", "": "",
 		} {
-			got, err := ops.ReceiverKey(b.Context(), b, typed)
+			got, err := pages.ReceiverKey(b.Context(), b, typed)
 			b.must(err)
 			equal(b, typed, got, want)
 		}
@@ -189,7 +190,7 @@ func TestRunsOfTaskTypesInAQueueWithKeys(t *testing.T) {
 		report, err := ops.Status(b.Context(), b, nil)
 		b.must(err)
 		figures := func(st store.Store) (all []string) {
-			details, err := report.Details(b.Context(), st, key)
+			details, err := pages.Of(report).Details(b.Context(), st, key)
 			b.must(err)
 			for _, r := range details.TaskRuns.Types {
 				all = append(all, fmt.Sprintf("%s %.2g/min %d/%d/%d %.0fs", r.Type, r.DonePerMinute, r.Succeeded, r.Errors, r.Failed, r.Run.P99))
@@ -223,7 +224,7 @@ func TestErrorsNameTheTypesOfTheirTasks(t *testing.T) {
 		b.must(err)
 		got := map[string]*[]string{}
 		for _, cause := range causes {
-			got[fmt.Sprint(ops.ReceiverName(cause.Receiver), ": ", cause.Attempts)] = cause.Types
+			got[fmt.Sprint(stored.ShownName(cause.Receiver), ": ", cause.Attempts)] = cause.Types
 		}
 		equal(b, "types", got, map[string]*[]string{
 			"queue bulk: 32": {"mail", "resize", "sync"}, "queue bulk: 1": {"sync"}, "queue keyed: 2": {"invoice", "refund"}, "crm: 1": nil,

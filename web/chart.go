@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -40,7 +41,7 @@ func (r *request) chartRange() (chartRange, error) {
 type chart struct {
 	Range string `json:"range"` // hour, day or week
 	// History is null if it cannot be read. Error then says why.
-	History *ops.History `json:"history"`
+	History *pages.History `json:"history"`
 	chartState
 
 	Receiver string       `json:"-"`
@@ -78,12 +79,12 @@ func (c *chart) Ranges(id string) (all []rangeLink) {
 
 // Empty reports that there is nothing to draw.
 func (c *chart) Empty() bool {
-	return !slices.ContainsFunc(c.History.Periods, func(p ops.Period) bool { return p.Minutes > 0 })
+	return !slices.ContainsFunc(c.History.Periods, func(p pages.Period) bool { return p.Minutes > 0 })
 }
 
 // draw shows rates instead of counts, so that a period with missing minutes does not look like a drop.
 func (c *chart) draw(shown chartRange) {
-	each := func(name, label string, total int64, value func(ops.Period) float64) series {
+	each := func(name, label string, total int64, value func(pages.Period) float64) series {
 		s := series{Name: name, Label: label, Total: number(total), unknown: "unknown"}
 		s.text = func(perMinute float64) string { return strings.TrimSuffix(rate(perMinute), ".0") + "/min" }
 		for _, period := range c.History.Periods {
@@ -93,19 +94,19 @@ func (c *chart) draw(shown chartRange) {
 	}
 	total := c.History.Total
 	rates := panel{Name: "rates", Unit: c.Nouns.Say("Deliveries per minute"), Series: []series{
-		each("arrived", "Arrived", total.Arrived, func(p ops.Period) float64 { return perMinute(p.Arrived, p.Counted) }),
-		each("succeeded", "Succeeded", total.Succeeded, func(p ops.Period) float64 { return perMinute(p.Succeeded, p.Minutes) }),
-		each("failed", "Failed attempts", total.Errors, func(p ops.Period) float64 { return perMinute(p.Errors, p.Minutes) }),
+		each("arrived", "Arrived", total.Arrived, func(p pages.Period) float64 { return perMinute(p.Arrived, p.Counted) }),
+		each("succeeded", "Succeeded", total.Succeeded, func(p pages.Period) float64 { return perMinute(p.Succeeded, p.Minutes) }),
+		each("failed", "Failed attempts", total.Errors, func(p pages.Period) float64 { return perMinute(p.Errors, p.Minutes) }),
 	}}
 	if total.Expired > 0 {
-		expired := func(p ops.Period) float64 { return perMinute(p.Expired, p.Minutes) }
+		expired := func(p pages.Period) float64 { return perMinute(p.Expired, p.Minutes) }
 		rates.Series = append(rates.Series, each("expiries", "Expired", total.Expired, expired))
 	}
 	if total.Cancelled > 0 {
-		cancelled := func(p ops.Period) float64 { return perMinute(p.Cancelled, p.Minutes) }
+		cancelled := func(p pages.Period) float64 { return perMinute(p.Cancelled, p.Minutes) }
 		rates.Series = append(rates.Series, each("cancels", "Cancelled", total.Cancelled, cancelled))
 	}
-	backlog := each("backlog", "Backlog", 0, func(p ops.Period) float64 {
+	backlog := each("backlog", "Backlog", 0, func(p pages.Period) float64 {
 		if p.Counted == 0 {
 			return math.NaN()
 		}
@@ -122,7 +123,7 @@ func (c *chart) draw(shown chartRange) {
 }
 
 // curve returns the lines of the small chart in the row of a receiver. It leaves out the current minute.
-func curve(hour []ops.Minute) []line {
+func curve(hour []pages.Minute) []line {
 	succeeded, arrived := series{Name: "succeeded"}, series{Name: "arrived"}
 	for _, minute := range hour[:len(hour)-1] {
 		done, in := float64(minute.Done), float64(minute.In)

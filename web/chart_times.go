@@ -4,13 +4,14 @@ import (
 	"math"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/ops"
 )
 
 // timesChart shows how long a receiver's deliveries ran and waited. receiver.html draws it.
 type timesChart struct {
 	// History is null if it can't be read. Error then says why.
-	History *ops.RunTimes `json:"history"`
+	History *pages.RunTimes `json:"history"`
 	chartState
 	drawing `json:"-"`
 }
@@ -25,7 +26,7 @@ func (r *request) readTimesChart(report *ops.Report, receiver string, shown char
 
 func (c *timesChart) draw(shown chartRange) {
 	var starts []time.Time
-	var runs, waits []ops.Spread
+	var runs, waits []pages.Spread
 	for _, period := range c.History.Periods {
 		starts, runs, waits = append(starts, period.At), append(runs, period.Run), append(waits, period.Wait)
 	}
@@ -33,8 +34,8 @@ func (c *timesChart) draw(shown chartRange) {
 		timesPanel("run time", runs, c.History.Total.Run), timesPanel("wait", waits, c.History.Total.Wait))
 }
 
-func timesPanel(what string, spreads []ops.Spread, total ops.Spread) panel {
-	line := func(name, label string, value func(ops.Spread) float64) series {
+func timesPanel(what string, spreads []pages.Spread, total pages.Spread) panel {
+	line := func(name, label string, value func(pages.Spread) float64) series {
 		s := series{Name: name, Label: label + " " + what, text: preciseSpan, unknown: "no runs"}
 		if total.Count > 0 {
 			s.Total = preciseSpan(value(total))
@@ -49,8 +50,8 @@ func timesPanel(what string, spreads []ops.Spread, total ops.Spread) panel {
 		return s
 	}
 	p := panel{Name: "times", Series: []series{
-		line("median", "Median", func(s ops.Spread) float64 { return s.Median }),
-		line("p99", "p99", func(s ops.Spread) float64 { return s.P99 }),
+		line("median", "Median", func(s pages.Spread) float64 { return s.Median }),
+		line("p99", "p99", func(s pages.Spread) float64 { return s.P99 }),
 	}}
 	name, length := unitFor(ceiling(p.Series...))
 	p.Unit = title(what) + ", in " + name

@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -29,7 +30,7 @@ func (r *request) subject(a ops.Action, n int, adjective, to string) string {
 	if to != "" {
 		one, many = one+" to ", many+" to "
 	}
-	nouns, name := r.nounsFor(to), ops.ReceiverName(to)
+	nouns, name := r.nounsFor(to), stored.ShownName(to)
 	return counted(a, n, nouns.Say(one)+name, nouns.Say(many)+name)
 }
 

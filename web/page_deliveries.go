@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/figures"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -67,7 +68,7 @@ type tab struct {
 
 // choice is the search for one meaning of a plain word.
 type choice struct {
-	ops.Name
+	pages.Name
 	Query string
 }
 
@@ -152,24 +153,24 @@ func (r *request) findID(id int64) (any, error) {
 }
 
 // searchNameOf has the word of the search for each kind of name.
-var searchNameOf = map[ops.NameKind]string{
-	ops.KindStatus:   "status",
-	ops.KindReceiver: "receiver",
-	ops.KindEvent:    "event",
-	ops.KindTaskType: "type",
-	ops.KindKey:      "target",
-	"dedupe key":     "dedupe_key",
-	"correlation id": "correlation_id",
-	"message id":     "message_id",
+var searchNameOf = map[pages.NameKind]string{
+	pages.KindStatus:   "status",
+	pages.KindReceiver: "receiver",
+	pages.KindEvent:    "event",
+	pages.KindTaskType: "type",
+	pages.KindKey:      "target",
+	"dedupe key":       "dedupe_key",
+	"correlation id":   "correlation_id",
+	"message id":       "message_id",
 }
 
 // findWord leads to the search that a plain word means, or lets the user choose. It never replaces a typed word.
 func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
-	names, err := ops.FindNames(r.Context(), r.Config.Store, q.plain)
+	names, err := pages.FindNames(r.Context(), r.Config.Store, q.plain)
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(name ops.Name) bool { return q.has(searchNameOf[name.Kind]) })
+	names = slices.DeleteFunc(names, func(name pages.Name) bool { return q.has(searchNameOf[name.Kind]) })
 	if len(names) == 0 && q.named == nil {
 		// FindTask can match any header, so the id is compared again: a search must not reveal other headers.
 		if id, err := ops.FindTask(r.Context(), r.unconcealed, q.plain); err == nil {
@@ -182,7 +183,7 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 		}
 	}
 	// A producer's own id is a better match than a part of a name.
-	isWhole := func(name ops.Name) bool { return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain) }
+	isWhole := func(name pages.Name) bool { return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain) }
 	if !slices.ContainsFunc(names, isWhole) && q.own == (port.OwnIDs{}) {
 		for i, own := range []port.OwnIDs{{DedupeKey: q.plain}, {CorrelationID: q.plain}, {MessageID: q.plain}} {
 			if own.MessageID != "" && r.api && slices.ContainsFunc(names, isWhole) {
@@ -190,8 +191,8 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 			}
 			found, err := selection.ByOwnIDs(r.Context(), r.Store, own, &store.Filter{Since: q.Since})
 			if page.Note = found.Note; found.Events != nil || found.Incoming != nil {
-				names = slices.DeleteFunc(names, func(name ops.Name) bool { return !isWhole(name) })
-				names = append(names, ops.Name{Kind: []ops.NameKind{"dedupe key", "correlation id", "message id"}[i], Value: q.plain})
+				names = slices.DeleteFunc(names, func(name pages.Name) bool { return !isWhole(name) })
+				names = append(names, pages.Name{Kind: []pages.NameKind{"dedupe key", "correlation id", "message id"}[i], Value: q.plain})
 			} else if statusOf(err) == http.StatusServiceUnavailable {
 				return nil, err
 			}
@@ -232,7 +233,7 @@ func (r *request) tabs(q query) (all []tab, err error) {
 	if !slices.Contains(words, current) {
 		words = append(words, current)
 	}
-	var counts map[string]ops.StatusCount
+	var counts map[string]pages.StatusCount
 	if q.Error == "" || r.User.Payloads { // otherwise a count would reveal what the errors hide
 		if counts, err = countByWord(r.Context(), r.storeToSelect(q), q.Filter, words); err != nil {
 			return nil, err
@@ -251,22 +252,22 @@ func (r *request) tabs(q query) (all []tab, err error) {
 	return all, nil
 }
 
-// countedUpTo is where a count of a state stops, as ops.CountByStatus does for a status.
+// countedUpTo is where a count of a state stops, as pages.CountByStatus does for a status.
 const countedUpTo = 10_000
 
-// countByWord is ops.CountByStatus for words that can also be states.
+// countByWord is pages.CountByStatus for words that can also be states.
 func countByWord(
 	ctx context.Context, st store.Store, filter store.Filter, words []string,
-) (map[string]ops.StatusCount, error) {
+) (map[string]pages.StatusCount, error) {
 	filter.Status, filter.State = "", ""
-	byStatus, err := ops.CountByStatus(ctx, st, filter)
-	counts := map[string]ops.StatusCount{}
+	byStatus, err := pages.CountByStatus(ctx, st, filter)
+	counts := map[string]pages.StatusCount{}
 	for _, word := range words {
 		count, isStatus := byStatus[waybill.Status(word)]
 		if !isStatus && err == nil {
 			filter.State = word
 			count.Deliveries, err = st.Matching(ctx, store.CountRequest{Filter: filter, UpTo: countedUpTo + 1})
-			count = ops.StatusCount{Deliveries: min(count.Deliveries, countedUpTo), Exact: count.Deliveries <= countedUpTo}
+			count = pages.StatusCount{Deliveries: min(count.Deliveries, countedUpTo), Exact: count.Deliveries <= countedUpTo}
 		}
 		counts[word] = count
 	}

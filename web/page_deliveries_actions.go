@@ -83,7 +83,7 @@ func (r *request) failedWith(ctx context.Context, receiver, shown string) (ids [
 	}
 	ids, err = ops.FailedBetween(ctx, st, receiver, cause, firstParam.of(r), lastParam.of(r))
 	if err == nil && len(ids) == 0 {
-		err = fail(http.StatusNotFound, "no delivery has failed with this error: %s", ops.Brief(shown))
+		err = fail(http.StatusNotFound, "no delivery has failed with this error: %s", phrase.Brief(shown))
 	}
 	return ids, err
 }

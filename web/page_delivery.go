@@ -145,7 +145,7 @@ func attempt(r *request) (any, error) {
 	case "succeeded":
 		text = "the attempt succeeded"
 	case "retry", "failed":
-		text = "the attempt failed: " + ops.Brief(ended.Error)
+		text = "the attempt failed: " + phrase.Brief(ended.Error)
 	}
 	return redirect(fmt.Sprintf("delivery/%d?%s", id, url.Values{"done": {text}}.Encode())), nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -104,7 +105,7 @@ func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err erro
 				parts = append(parts, limit.InForce.String()+" for "+limit.Subject())
 			}
 		}
-		text := "the current limits of " + ops.ReceiverName(request.Receiver) + " are: "
+		text := "the current limits of " + stored.ShownName(request.Receiver) + " are: "
 		return Change{Text: text + strings.Join(parts, "; ")}, err
 	}
 	change, err := ops.SetLimit(ctx, r.Config.Store, request, a)

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -21,9 +23,9 @@ var overviewSection = section{
 // deliveries come from one report, so that they agree.
 type Overview struct {
 	*ops.Report
-	More  int                     `json:"receivers_left_out"`
-	Hours map[string][]ops.Minute `json:"last_hour"` // by receiver
-	Slots *ops.Slots              `json:"slots"`
+	More  int                       `json:"receivers_left_out"`
+	Hours map[string][]pages.Minute `json:"last_hour"` // by receiver
+	Slots *ops.Slots                `json:"slots"`
 
 	whole    *ops.Report // with all receivers
 	revealed bool        // it has texts that only users with the right to payloads may see
@@ -71,7 +73,7 @@ func totalsOf(receivers ...*ops.Receiver) (sum totals) {
 
 // laneStages is the picture of a lane.
 type laneStages struct {
-	ops.Stages
+	pages.Stages
 	State *ops.Lane `json:"-"`
 }
 
@@ -96,7 +98,7 @@ func newGauge(wait, lease float64) gauge {
 // SubjectOf returns the name of what a pause stops.
 func (o *overviewPage) SubjectOf(pause store.Pause) string {
 	if pause.Receiver != "" {
-		return ops.ReceiverName(pause.Receiver)
+		return stored.ShownName(pause.Receiver)
 	}
 	return title(cmp.Or(o.queueOf(pause.Lane), "lane "+pause.Lane))
 }
@@ -140,7 +142,7 @@ func overview(r *request) (any, error) {
 }
 
 func (r *request) withPictures(o *Overview, shown chartRange) (*overviewPage, error) {
-	stages, err := o.whole.LaneStages(r.Context(), r.dashboard.Store)
+	stages, err := pages.Of(o.whole).LaneStages(r.Context(), r.dashboard.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -202,14 +204,14 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 		return nil, err
 	}
 	d.rememberNouns(report)
-	o := &Overview{Report: new(*report), Slots: slots, Hours: map[string][]ops.Minute{}, whole: report}
+	o := &Overview{Report: new(*report), Slots: slots, Hours: map[string][]pages.Minute{}, whole: report}
 	if all := slices.Clone(report.Receivers); len(all) > shownReceivers {
 		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed+b.Failed, a.Owed+a.Failed) })
 		o.More = len(all) - shownReceivers
 		o.Receivers = all[:shownReceivers]
 	}
 	for _, receiver := range o.Receivers {
-		o.Hours[receiver.Key] = report.LastHour(receiver)
+		o.Hours[receiver.Key] = pages.Of(report).LastHour(receiver)
 	}
 	return o, nil
 }

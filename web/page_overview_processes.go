@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/ops"
 )
 
 // processRow is one program. Each of its relays and workers has a heartbeat, but an operator starts and stops them together.
@@ -22,7 +22,7 @@ type processRow struct {
 // ProcessRows groups the heartbeats by process. Two releases that run under one name stay apart.
 func (o *overviewPage) ProcessRows() (rows []*processRow) {
 	for _, p := range o.Processes {
-		name := ops.ProcessName(p.ID)
+		name := phrase.ProcessName(p.ID)
 		i := slices.IndexFunc(rows, func(r *processRow) bool {
 			return r.Name == name && r.Version == p.Version && r.digest == p.Digest
 		})

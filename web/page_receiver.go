@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -20,7 +21,7 @@ var receiverView = view{
 // receiverPage is the page of one receiver. Its name is a parameter, because a path cannot have every name.
 type receiverPage struct {
 	At time.Time `json:"at"`
-	*ops.ReceiverDetails
+	*pages.ReceiverDetails
 	Problems  []ops.Problem `json:"problems"`
 	Chart     *chart        `json:"chart"`
 	RunTimes  *timesChart   `json:"run_times"`
@@ -60,7 +61,7 @@ func receiver(r *request) (any, error) {
 }
 
 func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverPage, error) {
-	details, err := report.Details(r.Context(), r.dashboard.Store, r.FormValue("name"))
+	details, err := pages.Of(report).Details(r.Context(), r.dashboard.Store, r.FormValue("name"))
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -89,7 +90,7 @@ func (r *request) paused() (lane, receiver, text string, err error) {
 	if err == nil && r.Form.Has("target") && receiver != "" {
 		err = r.checkLane(receiver)
 	}
-	return lane, receiver, cmp.Or(ops.ReceiverName(receiver), "lane "+lane), err
+	return lane, receiver, cmp.Or(stored.ShownName(receiver), "lane "+lane), err
 }
 
 func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {

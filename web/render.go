@@ -22,7 +22,6 @@ import (
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
-	"github.com/waybill-go/waybill/ops"
 )
 
 //go:embed templates static
@@ -62,19 +61,19 @@ var functions = template.FuncMap{
 	"spaced":   strings.NewReplacer("_", " ").Replace,
 	"list":     phrase.List,
 	"join":     strings.Join,
-	"clock":    func(now, at time.Time) string { return ops.Clock(at, now) },
+	"clock":    func(now, at time.Time) string { return phrase.Clock(at, now) },
 	"iso":      func(at time.Time) string { return at.UTC().Format(time.RFC3339) },
 	"number":   number,
 	"rate":     rate,
-	"bytes":    ops.Bytes,
+	"bytes":    phrase.Bytes,
 	"lines":    func(text string) []string { return strings.Split(text, "\n") },
-	"brief":    ops.Brief,
+	"brief":    phrase.Brief,
 	"moments":  moments,
 	"to":       toReceiver,
 	"words":    searchWords,
 	"spans":    func() []errorSpan { return errorSpans },
 	"title":    title,
-	"process":  ops.ProcessName,
+	"process":  phrase.ProcessName,
 	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
 	"hidden":   hiddenFields,
 	"checked":  func(text string) (bool, error) { return parse.Bool(cmp.Or(text, "false")) },
@@ -86,7 +85,7 @@ var functions = template.FuncMap{
 
 	// For lists and for a delivery's page.
 	"word":         searchWord,
-	"receiverName": ops.ReceiverName,
+	"receiverName": stored.ShownName,
 	"ofOutbox":     stored.OfOutbox,
 	"queue":        stored.AsynqQueue,
 	"state":        stateOf,
@@ -249,7 +248,7 @@ func span(seconds float64) string {
 	if seconds < 0.001 {
 		return "<1 ms"
 	}
-	return ops.Span(time.Duration(seconds * float64(time.Second)))
+	return phrase.Span(time.Duration(seconds * float64(time.Second)))
 }
 
 // preciseSpan is span with a decimal for a few seconds, because 1.1 s and 1.9 s are very different run times.

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 )
 
 // A page shows this much of a payload, indents it to this depth, and colours it up to this size.
@@ -50,7 +50,7 @@ func formatPayload(payload json.RawMessage) template.HTML {
 func indented(payload json.RawMessage) string {
 	if len(payload) > shownPayload {
 		return fmt.Sprintf("%s…\n\nThese are the first %d kB of %s.",
-			payload[:shownPayload], shownPayload>>10, ops.Bytes(int64(len(payload))))
+			payload[:shownPayload], shownPayload>>10, phrase.Bytes(int64(len(payload))))
 	}
 	depth, deepest := 0, 0
 	for _, c := range payload {

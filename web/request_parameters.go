@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/text/parse"
-	"github.com/waybill-go/waybill/ops"
 )
 
 // parameter is a value that a view accepts in its query or form.
@@ -192,13 +192,13 @@ func (r *request) resolveReceivers() (err error) {
 	return nil
 }
 
-// receiverKey is ops.ReceiverKey. Requests that only read share its answer.
+// receiverKey is pages.ReceiverKey. Requests that only read share its answer.
 func (r *request) receiverKey(name string) (string, error) {
 	if r.Method == http.MethodPost {
-		return ops.ReceiverKey(r.Context(), r.Config.Store, name)
+		return pages.ReceiverKey(r.Context(), r.Config.Store, name)
 	}
 	key, err := r.shared.get(r.Context(), question{address: "key of " + name}, func() (any, error) {
-		return ops.ReceiverKey(r.Context(), r.Config.Store, name)
+		return pages.ReceiverKey(r.Context(), r.Config.Store, name)
 	})
 	if err != nil {
 		return "", err

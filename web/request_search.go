@@ -9,10 +9,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/parse"
-	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -70,7 +70,7 @@ func (r *request) plainQuery(text string, now time.Time) (query, error) {
 	if err != nil {
 		return q, err
 	}
-	if q.Receiver, err = ops.ReceiverKey(r.Context(), r.Store, q.Receiver); err != nil {
+	if q.Receiver, err = pages.ReceiverKey(r.Context(), r.Store, q.Receiver); err != nil {
 		return q, err
 	}
 	if q.found, err = selection.ByOwnIDs(r.Context(), r.Store, q.own, &q.Filter); err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/storage/housekeeping"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -120,7 +121,7 @@ func compareWithStatus(t *testing.T, st store.Store, wanted ...string) {
 					t.Errorf("%+v doesn't see the command %s", user, problem.Fix)
 				}
 				if problem.Kind == "failing" && role >= web.Operate && strings.Contains(problem.Text, "has been down") {
-					shows(t, page, "Pause "+ops.ReceiverName(problem.Receiver))
+					shows(t, page, "Pause "+stored.ShownName(problem.Receiver))
 				}
 				shows(t, page, buttonsOf(problem, role)...)
 			}

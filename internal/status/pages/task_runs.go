@@ -1,4 +1,4 @@
-package ops
+package pages
 
 import (
 	"cmp"
@@ -13,13 +13,12 @@ import (
 )
 
 // TaskRuns describes the newest 5,000 attempts of an Asynq queue, as far as they ended in the last hour.
-// It is plumbing for the commands and the dashboard.
 type TaskRuns struct {
 	Seconds float64        `json:"seconds"`    // the time that they cover
 	Types   []TaskTypeRuns `json:"task_types"` // at most 100: those with the most failed attempts, and then the busiest
 }
 
-// TaskTypeRuns is the part of TaskRuns for one type of task. It is plumbing for the commands and the dashboard.
+// TaskTypeRuns is the part of TaskRuns for one type of task.
 type TaskTypeRuns struct {
 	Type          string  `json:"task_type"`
 	DonePerMinute float64 `json:"done_per_minute"`
@@ -35,7 +34,7 @@ const (
 )
 
 // taskRunsOf takes the newest attempts of a queue. It returns nil if none is recent.
-func (r *Report) taskRunsOf(ctx context.Context, st store.Store, attempts []store.Attempt) (*TaskRuns, error) {
+func (r Report) taskRunsOf(ctx context.Context, st store.Store, attempts []store.Attempt) (*TaskRuns, error) {
 	begin := r.At.Truncate(time.Minute).Add(-time.Hour) // as in the chart above, so that their totals agree
 	recent := read.Where(attempts, func(a store.Attempt) bool {
 		return !a.EndedAt.Before(begin) && a.Outcome != string(waybill.Cancelled)

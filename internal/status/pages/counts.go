@@ -1,4 +1,4 @@
-package ops
+package pages
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// StatusCount is how many deliveries have a status. It is plumbing for the commands and the dashboard.
+// StatusCount is how many deliveries have a status.
 type StatusCount struct {
 	Deliveries int
 	Exact      bool // otherwise there can be more
@@ -23,14 +23,13 @@ const (
 )
 
 // CountByStatus counts the deliveries that a filter selects with each status. The empty status has their sum.
-// It is plumbing for the commands and the dashboard.
 func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (map[waybill.Status]StatusCount, error) {
 	if err := read.CheckBatch(ctx, st, filter); err != nil {
-		return nil, typed(err)
+		return nil, err
 	}
 	above, err := lastUncountedID(ctx, st)
 	if err != nil {
-		return nil, typed(err)
+		return nil, err
 	}
 	counts := map[waybill.Status]StatusCount{}
 	sum := StatusCount{Exact: true}
@@ -42,7 +41,7 @@ func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (ma
 		filter.Status = status
 		n, err := st.Matching(ctx, store.CountRequest{Filter: filter, UpTo: countedUpTo + 1, Above: leftOut})
 		if err != nil {
-			return nil, typed(err)
+			return nil, err
 		}
 		count := StatusCount{Deliveries: min(n, countedUpTo), Exact: n <= countedUpTo && leftOut == 0}
 		counts[status] = count
@@ -71,7 +70,6 @@ func lastUncountedID(ctx context.Context, st store.Store) (int64, error) {
 }
 
 // Statuses returns the statuses of deliveries: failed, and then the others in the order of a delivery's life.
-// It is plumbing for the commands and the dashboard.
 func Statuses() []waybill.Status {
 	return []waybill.Status{
 		waybill.Failed, waybill.Pending, waybill.Queued, waybill.Running, waybill.Succeeded, waybill.Cancelled,
@@ -79,7 +77,6 @@ func Statuses() []waybill.Status {
 }
 
 // CountIncoming returns how many incoming rows there are, and how many of them cannot be fired.
-// It is plumbing for the commands and the dashboard.
 func CountIncoming(ctx context.Context, st store.Store) (all, failed int64, err error) {
 	state, err := incoming.TableOf(st).State(ctx)
 	return state.Waiting + state.Failed, state.Failed, err

@@ -1,4 +1,4 @@
-package ops
+package pages
 
 import (
 	"context"
@@ -6,13 +6,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/internal/status/show"
+	"github.com/waybill-go/waybill/ops"
 )
 
 // History is what happened to deliveries in the last hour, day or week.
-// It is plumbing for the commands and the dashboard.
 type History struct {
 	Step    float64  `json:"step_seconds"` // the length of a period
 	Periods []Period `json:"periods"`      // oldest first, without the current minute
@@ -22,7 +23,7 @@ type History struct {
 	ArrivedInGaps int64 `json:"arrived_in_gaps"`
 }
 
-// Traffic counts what happened to deliveries. It is plumbing for the commands and the dashboard.
+// Traffic counts what happened to deliveries.
 type Traffic struct {
 	// Arrived includes the deliveries that an operator has retried.
 	Arrived   int64 `json:"arrived"`
@@ -42,7 +43,7 @@ func (t *Traffic) add(more Traffic) {
 	t.Cancelled += more.Cancelled
 }
 
-// Period is a part of a History. It is plumbing for the commands and the dashboard.
+// Period is a part of a History.
 type Period struct {
 	At time.Time `json:"at"` // its beginning
 	Traffic
@@ -54,15 +55,16 @@ type Period struct {
 }
 
 // Histories reads the histories of one store, and keeps the minutes that are over.
-// The zero value is ready, even for concurrent use. It is plumbing for the commands and the dashboard.
+// The zero value is ready, even for concurrent use.
 type Histories struct {
 	minutes show.Minutes
 	times   sync.Map // the *RunTimes of the current minute, by timesKey
 }
 
 // Read returns the history of a receiver up to the time of a report. The empty receiver selects all.
-// The span is between an hour and a week. It is plumbing for the commands and the dashboard.
-func (h *Histories) Read(ctx context.Context, r *Report, receiver string, span time.Duration) (*History, error) {
+// The span is between an hour and a week.
+func (h *Histories) Read(ctx context.Context, report *ops.Report, receiver string, span time.Duration) (*History, error) {
+	r := Of(report)
 	begin, current, step, err := r.periods(span)
 	if err != nil {
 		return nil, err
@@ -82,9 +84,9 @@ func (h *Histories) Read(ctx context.Context, r *Report, receiver string, span t
 }
 
 // periods divides the span before a report into steps, from begin to the start of the current minute.
-func (r *Report) periods(span time.Duration) (begin, current time.Time, step time.Duration, err error) {
+func (r Report) periods(span time.Duration) (begin, current time.Time, step time.Duration, err error) {
 	if span < time.Hour || span > show.LongestHistory {
-		return begin, current, 0, wrongInput("read the history of %s: use a time between an hour and a week", span)
+		return begin, current, 0, input.Errorf("read the history of %s: use a time between an hour and a week", span)
 	}
 	step = stepOf(span)
 	current = r.At.Truncate(time.Minute)
@@ -103,7 +105,7 @@ func stepOf(span time.Duration) time.Duration {
 }
 
 // namesInFigures returns the names under which the store counts a receiver, and what they owe now.
-func (r *Report) namesInFigures(receiver string) (names []string, owed int64) {
+func (r Report) namesInFigures(receiver string) (names []string, owed int64) {
 	if receiver == "" {
 		return nil, r.Owed
 	}
@@ -155,14 +157,14 @@ type Minute struct {
 }
 
 // LastHour returns the last 60 minutes of a receiver, oldest first. The last one is not over yet.
-func (r *Report) LastHour(receiver *Receiver) []Minute {
+func (r Report) LastHour(receiver *ops.Receiver) []Minute {
 	current := r.At.Truncate(time.Minute)
 	begin := current.Add(-59 * time.Minute)
 	hour := make([]Minute, 60)
 	for i := range hour {
 		hour[i] = Minute{At: begin.Add(time.Duration(i) * time.Minute), Unknown: true}
 	}
-	minutes := figures.SumMinutes(slices.Concat(r.state.Samples, receiver.state.Tallies), begin, current.Add(time.Minute))
+	minutes := figures.SumMinutes(slices.Concat(r.state.Samples, r.stateOf(receiver).Tallies), begin, current.Add(time.Minute))
 	arrived, _ := show.Arrivals(minutes, current, receiver.Owed-receiver.Unplanned)
 	var owed int64 // at the last sample
 	for i, minute := range minutes {

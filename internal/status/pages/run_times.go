@@ -1,4 +1,4 @@
-package ops
+package pages
 
 import (
 	"context"
@@ -7,17 +7,17 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/status/figures"
+	"github.com/waybill-go/waybill/ops"
 )
 
 // RunTimes says how long a receiver's deliveries waited and ran in the last hour, day or week.
-// It is plumbing for the commands and the dashboard.
 type RunTimes struct {
 	Periods []Timing `json:"periods"` // the same as in the History
 	Total   Timing   `json:"total"`
 	Sampled bool     `json:"sampled"` // the history is too large to read, so only some of the runs are included
 }
 
-// Timing describes the runs that ended in a period. It is plumbing for the commands and the dashboard.
+// Timing describes the runs that ended in a period.
 type Timing struct {
 	At   time.Time `json:"at"` // the beginning of the period
 	Run  Spread    `json:"run"`
@@ -25,8 +25,8 @@ type Timing struct {
 }
 
 // RunTimes returns the times of a receiver, for the same periods as Read. It reads them once a minute at most.
-// It is plumbing for the commands and the dashboard.
-func (h *Histories) RunTimes(ctx context.Context, r *Report, receiver string, span time.Duration) (*RunTimes, error) {
+func (h *Histories) RunTimes(ctx context.Context, report *ops.Report, receiver string, span time.Duration) (*RunTimes, error) {
+	r := Of(report)
 	begin, current, step, err := r.periods(span)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package ops
+package pages
 
 import (
 	"cmp"
@@ -16,16 +16,16 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Name is a value by which a store.Filter can select deliveries. It is plumbing for the commands and the dashboard.
+// Name is a value by which a store.Filter can select deliveries.
 type Name struct {
 	Kind  NameKind
 	Value string
 }
 
-// NameKind says which field of a store.Filter takes a Name. It is plumbing for the commands and the dashboard.
+// NameKind says which field of a store.Filter takes a Name.
 type NameKind string
 
-// The kinds of names are plumbing for the commands and the dashboard.
+// These are the kinds of names.
 const (
 	KindStatus   NameKind = "status"
 	KindReceiver NameKind = "receiver"
@@ -41,11 +41,11 @@ const (
 
 // FindNames returns what a word can mean: the names that are equal to it, or else at most 50 that contain it in
 // any case. It finds an old key only by its whole name, and a task type only among new or failed tasks, unless
-// its tasks have no keys. It is plumbing for the commands and the dashboard.
+// its tasks have no keys.
 func FindNames(ctx context.Context, st store.Store, word string) ([]Name, error) {
 	known, err := namesInUse(ctx, st, word)
 	if err != nil {
-		return nil, typed(err)
+		return nil, err
 	}
 	var equal, similar []Name
 	for _, name := range known {
@@ -121,7 +121,6 @@ func namesInUse(ctx context.Context, st store.Store, key string) ([]Name, error)
 
 // LaneOrReceiver returns what a name means for Pause and Resume: a lane, or else a receiver. But a lane
 // without receivers gives way to an Asynq queue with its name, because the lane "default" always exists.
-// It is plumbing for the commands and the dashboard.
 func LaneOrReceiver(ctx context.Context, st store.Store, name string) (lane, receiver string, err error) {
 	known, err := read.NamesOf(ctx, st)
 	if err != nil {
@@ -137,20 +136,15 @@ func LaneOrReceiver(ctx context.Context, st store.Store, name string) (lane, rec
 	if receiver, err = ReceiverKey(ctx, st, name); err != nil || known.LaneOf(receiver) != "" {
 		return "", receiver, err
 	}
-	text := UnknownLane(name, known.LaneNames()).Error()
+	text := read.UnknownLane(name, known.LaneNames()).Error()
 	if receivers := known.ReceiverKeys(); len(receivers) > 0 {
 		text += ", or one of the receivers " + strings.Join(phrase.ShownNames(receivers), ", ")
 	}
-	return "", "", typed(input.NotFoundf("%s", text))
+	return "", "", input.NotFoundf("%s", text)
 }
-
-// ReceiverName returns what people read for the key of a receiver. That is "queue bulk" for the queue bulk of an
-// Asynq Outbox, and otherwise the key. It is plumbing for the commands and the dashboard.
-func ReceiverName(key string) string { return stored.ShownName(key) }
 
 // ReceiverKey returns the key for a name that an operator has typed. For the queue bulk of an Asynq Outbox that
 // can be "bulk", "queue bulk" or "queue:bulk", unless a receiver has this key. Any other name stays unchanged.
-// It is plumbing for the commands and the dashboard.
 func ReceiverKey(ctx context.Context, st store.Store, name string) (string, error) {
 	if name == "" || stored.OfOutbox(name) {
 		return name, nil

@@ -1,4 +1,4 @@
-package ops
+package pages
 
 import (
 	"context"
@@ -8,11 +8,11 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/status/figures"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Stages says where the owed deliveries of a lane are: in the database, in the queue or with a worker.
-// It is plumbing for the commands and the dashboard.
 type Stages struct {
 	Lane string `json:"lane"`
 
@@ -33,18 +33,16 @@ type Stages struct {
 }
 
 // InDatabase returns the number of deliveries that no relay has claimed.
-// It is plumbing for the commands and the dashboard.
 func (s Stages) InDatabase() int64 { return s.Waiting + s.Retrying + s.Scheduled }
 
 // Times says how long the newest runs of the last hour have waited and run.
-// It is plumbing for the commands and the dashboard.
 type Times struct {
 	Database Spread `json:"database"` // from due to enqueued; only first attempts, because others have a backoff
 	Queue    Spread `json:"queue"`    // from enqueued to taken
 	Run      Spread `json:"run"`
 }
 
-// Spread describes measured times. It is plumbing for the commands and the dashboard.
+// Spread describes measured times.
 type Spread struct {
 	Count   int     `json:"count"`
 	Median  float64 `json:"p50_seconds"`
@@ -53,8 +51,8 @@ type Spread struct {
 }
 
 // LaneStages returns the stages of each lane, in the order of Lanes. The counts are those of the report, so that
-// they agree with its other figures. It is plumbing for the commands and the dashboard.
-func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, error) {
+// they agree with its other figures.
+func (r Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, error) {
 	queuedSince, err := figures.TableOf(r.store).QueuedSince(ctx)
 	if err != nil {
 		return nil, err
@@ -76,12 +74,12 @@ func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, erro
 			if receiver.Lane != lane.Name {
 				continue
 			}
-			s.add(receiver)
-			if since := queuedSince[receiver.Key]; receiver.state.Queued > 0 && !since.IsZero() {
+			s.add(receiver, r.stateOf(receiver).Queued)
+			if since := queuedSince[receiver.Key]; r.stateOf(receiver).Queued > 0 && !since.IsZero() {
 				s.OldestWait = max(s.OldestWait, r.At.Sub(since).Seconds())
 			}
 			if receiver.Running > 0 {
-				s.LongestRun = max(s.LongestRun, r.At.Sub(receiver.state.RunningSince).Seconds())
+				s.LongestRun = max(s.LongestRun, r.At.Sub(r.stateOf(receiver).RunningSince).Seconds())
 			}
 			ofLane = append(ofLane, byReceiver[receiver.Key]...)
 		}
@@ -91,11 +89,11 @@ func (r *Report) LaneStages(ctx context.Context, st store.Store) ([]Stages, erro
 	return all, nil
 }
 
-func (s *Stages) add(receiver *Receiver) {
-	s.Waiting += receiver.Waiting - receiver.state.Queued
+func (s *Stages) add(receiver *ops.Receiver, queued int64) {
+	s.Waiting += receiver.Waiting - queued
 	s.Retrying += receiver.Retrying
 	s.Scheduled += receiver.Scheduled
-	s.Queued += receiver.state.Queued
+	s.Queued += queued
 	s.Running += receiver.Running
 }
 
@@ -103,7 +101,7 @@ func (s *Stages) add(receiver *Receiver) {
 const timedAttempts = 1000
 
 // timesOf returns how long the attempts of the last hour were in the database, in the queue and in their run.
-func (r *Report) timesOf(attempts []store.Attempt) Times {
+func (r Report) timesOf(attempts []store.Attempt) Times {
 	var database, queue, run []time.Duration
 	for _, attempt := range attempts {
 		if attempt.TakenAt.IsZero() || attempt.Outcome == string(waybill.Cancelled) || r.At.Sub(attempt.EndedAt) > time.Hour {

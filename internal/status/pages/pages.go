@@ -1,0 +1,27 @@
+// Package pages reads what the commands and the dashboard show beyond package ops: charts, the page of a receiver, the
+// stages of a lane, and the names that a search can find. Its errors for a wrong request are those of package input.
+package pages
+
+import (
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Report is a status together with what it was calculated from, so that a page's figures agree with it.
+type Report struct {
+	*ops.Report
+	state *read.State
+	store store.Store
+}
+
+// Of takes a result of ops.Status, or a copy of one.
+func Of(report *ops.Report) Report {
+	state, st := read.SourceOf(report)
+	return Report{Report: report, state: state, store: st}
+}
+
+func (r Report) stateOf(receiver *ops.Receiver) *read.Receiver { return r.state.Receiver(receiver.Key) }
+
+// ResumeCommand returns the command line that ends a pause.
+func (r Report) ResumeCommand(pause store.Pause) string { return r.state.ResumeCommand(pause) }

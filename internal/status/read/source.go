@@ -1,0 +1,21 @@
+package read
+
+import "github.com/waybill-go/waybill/store"
+
+// Source is what a report was calculated from. By embedding it, ops.Report carries it to package pages without making it
+// a part of its API.
+type Source struct {
+	state *State
+	store store.Store
+}
+
+// NewSource returns a value to embed.
+func NewSource(state *State, st store.Store) Source { return Source{state, st} }
+
+func (s Source) source() Source { return s }
+
+// SourceOf returns the state and the store of a value that embeds Source.
+func SourceOf(value interface{ source() Source }) (*State, store.Store) {
+	s := value.source()
+	return s.state, s.store
+}
