@@ -56,9 +56,9 @@ type batchProgress struct{}
 func (batchProgress) Finished(b ops.Batch) int64 { return b.Succeeded + b.Failed + b.Cancelled }
 func (p batchProgress) Total(b ops.Batch) int64  { return p.Finished(b) + b.Owed }
 
-func cancelBatch(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func cancelBatch(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if batchParam.of(r) == 0 {
-		return Change{}, refuse("name a batch")
+		return changeData{}, refuse("name a batch")
 	}
 	a.Running = runningParam.of(r)
 	return changeOf(ops.CancelBatch(ctx, r.Config.Store, batchParam.of(r), a))

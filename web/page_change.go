@@ -17,8 +17,8 @@ import (
 	"github.com/waybill-go/waybill/ops"
 )
 
-// Change is an action with what it concerns. A page shows it first, and then a form does it.
-type Change struct {
+// changeData is an action with what it concerns. A page shows it first, and then a form does it.
+type changeData struct {
 	Action   string     `json:"action"`
 	Text     string     `json:"text"`               // what will happen, or what has happened
 	Count    int        `json:"count"`              // deliveries, events or incoming rows
@@ -39,7 +39,7 @@ type action struct {
 	role    Role   // every action needs at least Operate
 	accepts []parameter
 	// do makes the change, or only counts if a.DryRun is set.
-	do func(ctx context.Context, r *request, a ops.Action) (Change, error)
+	do func(ctx context.Context, r *request, a ops.Action) (changeData, error)
 
 	Title      string // of its page; defaults to its name
 	Button     string // defaults to the title
@@ -135,8 +135,8 @@ func (r *request) change() (any, error) {
 }
 
 // changeOf returns the answer for an action on a key or a schedule.
-func changeOf(effect ops.Effect, err error) (Change, error) {
-	c := Change{Text: strings.Join(append([]string{effect.Text}, effect.Warnings...), "; ")}
+func changeOf(effect ops.Effect, err error) (changeData, error) {
+	c := changeData{Text: strings.Join(append([]string{effect.Text}, effect.Warnings...), "; ")}
 	if effect.Changed {
 		c.Count = 1
 	}
@@ -163,7 +163,7 @@ func returnPage(path string) (view, bool) {
 }
 
 // hiddenFields returns the parameters that a form passes on. The form has inputs for the others.
-func hiddenFields(c *Change, inputs []parameter) url.Values {
+func hiddenFields(c *changeData, inputs []parameter) url.Values {
 	fields := maps.Clone(c.Fields)
 	maps.DeleteFunc(fields, func(name string, _ []string) bool {
 		return slices.Contains([]string{"reason", "for", "set", "dry_run"}, name) ||

@@ -36,8 +36,8 @@ var deliveriesView = view{
 
 var beforeParam = param("before", parse.ID)
 
-// Deliveries is a page of the deliveries, or of the events, that a search finds.
-type Deliveries struct {
+// deliveriesData is a page of the deliveries, or of the events, that a search finds.
+type deliveriesData struct {
 	At         time.Time          `json:"at"`
 	Deliveries []store.Delivery   `json:"deliveries"`
 	Next       int64              `json:"next,omitempty"`   // before= of the next page
@@ -47,7 +47,7 @@ type Deliveries struct {
 
 // deliveriesPage adds what only a browser shows.
 type deliveriesPage struct {
-	Deliveries
+	deliveriesData
 	Tabs    []tab          `json:"-"`
 	Choices []choice       `json:"-"` // if a plain word has several meanings
 	Lost    map[int64]bool `json:"-"` // the running deliveries without a worker
@@ -56,7 +56,7 @@ type deliveriesPage struct {
 }
 
 // Rows returns the deliveries that the search has found.
-func (p *deliveriesPage) Rows() []store.Delivery { return p.Deliveries.Deliveries }
+func (p *deliveriesPage) Rows() []store.Delivery { return p.deliveriesData.Deliveries }
 
 // tab is the same search with another status.
 type tab struct {
@@ -85,7 +85,7 @@ func (r *request) list(search string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := &deliveriesPage{Deliveries: Deliveries{At: now, Deliveries: []store.Delivery{}, Note: q.found.Note}}
+	page := &deliveriesPage{deliveriesData: deliveriesData{At: now, Deliveries: []store.Delivery{}, Note: q.found.Note}}
 	page.receiver = q.Receiver
 	switch {
 	case beforeParam.of(r) != 0 && (q.id > 0 || q.search != nil):
@@ -106,7 +106,7 @@ func (r *request) list(search string) (any, error) {
 	filter := q.Filter
 	filter.Before = beforeParam.of(r)
 	filter.Limit = pageSize
-	page.Deliveries.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
+	page.deliveriesData.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
 	if err == nil && r.User.Payloads && (payloadParam.of(r) || !r.api) { // as for one delivery, scripts must ask
 		err = figures.TableOf(r.Store).AddPayloadStarts(r.Context(), page.Rows())
 	}

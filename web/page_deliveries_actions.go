@@ -88,7 +88,7 @@ func (r *request) failedWith(ctx context.Context, receiver, shown string) (ids [
 	return ids, err
 }
 
-func retry(ctx context.Context, r *request, a ops.Action) (c Change, err error) {
+func retry(ctx context.Context, r *request, a ops.Action) (c changeData, err error) {
 	st, filter, err := r.filter(ctx)
 	if err != nil {
 		return c, err
@@ -130,15 +130,15 @@ func earlyText(a ops.Action) string {
 	return ""
 }
 
-func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	st, filter, err := r.filter(ctx)
 	if err != nil {
-		return Change{}, err
+		return changeData{}, err
 	}
 	selection.ForCancel(&filter.Filter, &a)
 	a.Running = runningParam.of(r)
 	offersInterruption := !a.Running && a.DryRun && !r.api
-	onlyRuns := Change{Note: "these deliveries are running: to cancel them, choose to interrupt them below"}
+	onlyRuns := changeData{Note: "these deliveries are running: to cancel them, choose to interrupt them below"}
 	if offersInterruption && filter.Status == waybill.Running {
 		return onlyRuns, nil
 	}
@@ -158,5 +158,5 @@ func cancel(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	if filter.own.DedupeKey != "" && n > 0 {
 		text += "; " + phrase.KeyStaysInUse
 	}
-	return Change{Count: n, Text: text, Note: filter.found.CancelNote()}, err
+	return changeData{Count: n, Text: text, Note: filter.found.CancelNote()}, err
 }

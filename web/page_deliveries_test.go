@@ -36,7 +36,7 @@ func (b *testBundle) schedule(n int) {
 }
 
 // listed returns a page of the API's list.
-func (b *testBundle) listed(user, query string) (page Deliveries) {
+func (b *testBundle) listed(user, query string) (page deliveriesData) {
 	b.t.Helper()
 	got := b.get(user, "api/deliveries?"+query)
 	if err := json.Unmarshal([]byte(got.body), &page); err != nil || got.status != 200 {

@@ -31,8 +31,8 @@ var (
 	}
 )
 
-// Delivery is one delivery with all that happened to it.
-type Delivery struct {
+// deliveryData is one delivery with all that happened to it.
+type deliveryData struct {
 	At time.Time `json:"at"`
 	*ops.DeliveryDetails
 	Caused []ops.EventName `json:"caused,omitempty"` // events that receivers of the same event fired
@@ -55,7 +55,7 @@ func delivery(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Delivery{At: now, DeliveryDetails: details}
+	d := &deliveryData{At: now, DeliveryDetails: details}
 	if event, err := ops.Event(r.Context(), r.Store, details.EventID, false); err == nil {
 		d.Caused, d.Cause, d.TraceID = event.Effects, event.Cause, traceID(event.Headers)
 		if !details.Unplanned { // the key depends on the target, which isn't known yet
@@ -79,7 +79,7 @@ type moment struct {
 }
 
 // moments returns what happened to a delivery, oldest first.
-func moments(d *Delivery) (all []moment) {
+func moments(d *deliveryData) (all []moment) {
 	for i := range d.Done { // before the attempts, because a retry and its attempt can have the same time
 		all = append(all, moment{At: d.Done[i].At, Done: &d.Done[i]})
 	}

@@ -16,8 +16,8 @@ var errorsSection = section{
 	}},
 }
 
-// Errors are the causes of failed attempts.
-type Errors struct {
+// errorsData are the causes of failed attempts.
+type errorsData struct {
 	At       time.Time   `json:"at"`
 	Since    time.Time   `json:"since"`
 	Receiver string      `json:"receiver,omitempty"` // if the errors are only those of one
@@ -39,7 +39,7 @@ func failures(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &Errors{At: now, Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
+	e := &errorsData{At: now, Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
 	if e.Since, err = r.since(now, now.Add(-time.Hour)); err != nil {
 		return nil, err
 	}

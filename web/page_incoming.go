@@ -57,17 +57,17 @@ func incomingRows(r *request) (_ any, err error) {
 	return list, err
 }
 
-func retryIncoming(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func retryIncoming(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	n, err := ops.RetryIncoming(ctx, r.Config.Store, r.incomingFilter(), a)
-	return Change{Count: n, Text: counted(a, n, "incoming row", "incoming rows") + " tried again"}, err
+	return changeData{Count: n, Text: counted(a, n, "incoming row", "incoming rows") + " tried again"}, err
 }
 
-func deleteIncoming(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func deleteIncoming(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	n, err := ops.DeleteIncoming(ctx, r.Config.Store, r.incomingFilter(), a)
 	deleted := counted(a, n, "incoming row", "incoming rows") + " deleted"
 	text := deleted + ", and their events " + tense(a, "are", "would be")
 	if n == 1 {
 		text = deleted + ", and its event " + tense(a, "is", "would be")
 	}
-	return Change{Count: n, Text: text + " lost"}, err
+	return changeData{Count: n, Text: text + " lost"}, err
 }

@@ -90,7 +90,7 @@ func limits(r *request) (_ any, err error) {
 	return list, err
 }
 
-func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err error) {
+func setLimit(ctx context.Context, r *request, a ops.Action) (c changeData, err error) {
 	request := ops.LimitRequest{
 		Receiver: r.FormValue("receiver"), PerKey: perKeyParam.of(r), Target: r.FormValue("target"),
 		LimitValues: ops.LimitValues{Rate: rateParam.of(r), Burst: burstParam.of(r), Concurrency: concurrencyParam.of(r)},
@@ -106,7 +106,7 @@ func setLimit(ctx context.Context, r *request, a ops.Action) (c Change, err erro
 			}
 		}
 		text := "the current limits of " + stored.ShownName(request.Receiver) + " are: "
-		return Change{Text: text + strings.Join(parts, "; ")}, err
+		return changeData{Text: text + strings.Join(parts, "; ")}, err
 	}
 	change, err := ops.SetLimit(ctx, r.Config.Store, request, a)
 	c.Text = strings.Join(append([]string{change.Text}, change.Warnings...), "; ")

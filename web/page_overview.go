@@ -19,9 +19,9 @@ var overviewSection = section{
 	actions: overviewActions,
 }
 
-// Overview is the first page: what is wrong, how fast work flows, and where it waits. All its counts of
+// overviewData is the first page: what is wrong, how fast work flows, and where it waits. All its counts of
 // deliveries come from one report, so that they agree.
-type Overview struct {
+type overviewData struct {
 	*ops.Report
 	More  int                       `json:"receivers_left_out"`
 	Hours map[string][]pages.Minute `json:"last_hour"` // by receiver
@@ -33,7 +33,7 @@ type Overview struct {
 
 // overviewPage adds what only the page needs. Other pages and the live updates read the Overview without it.
 type overviewPage struct {
-	*Overview
+	*overviewData
 	Installation installation `json:"installation"`
 	Totals       totals       `json:"totals"`
 	Chart        *chart       `json:"chart"`
@@ -120,7 +120,7 @@ func (o *overviewPage) WithoutLane() int64 {
 
 // sharedOverview is the overview for users who may not see payloads.
 type sharedOverview struct {
-	*Overview
+	*overviewData
 	complete bool // nothing is hidden, so it is also that of the others
 }
 
@@ -141,13 +141,13 @@ func overview(r *request) (any, error) {
 	})
 }
 
-func (r *request) withPictures(o *Overview, shown chartRange) (*overviewPage, error) {
+func (r *request) withPictures(o *overviewData, shown chartRange) (*overviewPage, error) {
 	stages, err := pages.Of(o.whole).LaneStages(r.Context(), r.dashboard.Store)
 	if err != nil {
 		return nil, err
 	}
 	p := &overviewPage{
-		Overview: o, Installation: r.installation, Totals: totalsOf(o.whole.Receivers...), Stages: []laneStages{},
+		overviewData: o, Installation: r.installation, Totals: totalsOf(o.whole.Receivers...), Stages: []laneStages{},
 	}
 	for i, lane := range o.Lanes {
 		if !isUnused(lane) {
@@ -164,10 +164,10 @@ func isUnused(lane *ops.Lane) bool {
 }
 
 // currentOverview returns the overview as the user may see it, without pictures.
-func (r *request) currentOverview() (*Overview, error) {
+func (r *request) currentOverview() (*overviewData, error) {
 	o, err := r.concealedOverview(r.Context())
 	if err != nil || o.complete || !r.User.Payloads {
-		return o.Overview, err
+		return o.overviewData, err
 	}
 	data, err := r.shared.get(r.Context(), question{payloads: true}, func() (any, error) {
 		o, err := r.readOverview(r.Context(), r.Store)
@@ -179,7 +179,7 @@ func (r *request) currentOverview() (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	return data.(*Overview), nil
+	return data.(*overviewData), nil
 }
 
 func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, error) {
@@ -194,7 +194,7 @@ func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, erro
 	return data.(sharedOverview), nil
 }
 
-func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview, error) {
+func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*overviewData, error) {
 	report, err := ops.Status(ctx, st, d.Queue)
 	if err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 		return nil, err
 	}
 	d.rememberNouns(report)
-	o := &Overview{Report: new(*report), Slots: slots, Hours: map[string][]pages.Minute{}, whole: report}
+	o := &overviewData{Report: new(*report), Slots: slots, Hours: map[string][]pages.Minute{}, whole: report}
 	if all := slices.Clone(report.Receivers); len(all) > shownReceivers {
 		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed+b.Failed, a.Owed+a.Failed) })
 		o.More = len(all) - shownReceivers
@@ -216,11 +216,11 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*Overview
 	return o, nil
 }
 
-// Button leads to a page that helps.
-type Button struct{ Text, Path string }
+// helpButton leads to a page that helps.
+type helpButton struct{ Text, Path string }
 
 // remedies returns the buttons of a problem that a role may use. The table of package problem has them.
-func remedies(p ops.Problem, role Role) (all []Button) {
+func remedies(p ops.Problem, role Role) (all []helpButton) {
 	found := problem.Finding{
 		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since, Down: p.Down,
 		Deliveries: p.Deliveries, Delivery: p.Delivery, RetryNow: p.RetryNow, Target: p.Target, Event: p.Event,
@@ -232,7 +232,7 @@ func remedies(p ops.Problem, role Role) (all []Button) {
 	}
 	for _, button := range found.Buttons() {
 		if button.For == problem.Everyone || button.For == audience {
-			all = append(all, Button{Text: button.Text, Path: button.Path})
+			all = append(all, helpButton{Text: button.Text, Path: button.Path})
 		}
 	}
 	return all

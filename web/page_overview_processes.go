@@ -47,7 +47,7 @@ func (o *overviewPage) ProcessRows() (rows []*processRow) {
 }
 
 // queueOf returns the name under which the users of an Asynq Outbox know a lane, or "" for any other lane.
-func (o *Overview) queueOf(lane string) string {
+func (o *overviewData) queueOf(lane string) string {
 	for _, known := range o.Lanes {
 		if known.Name == lane && known.AsynqQueue != "" {
 			return "queue " + known.AsynqQueue

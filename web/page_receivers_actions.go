@@ -62,10 +62,10 @@ func (r *request) replayRequest(ctx context.Context) (ops.ReplayRequest, error) 
 	return request, cmp.Or(err, r.checkLane(r.FormValue("receiver")))
 }
 
-func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func replay(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	request, err := r.replayRequest(ctx)
 	if err != nil {
-		return Change{}, err
+		return changeData{}, err
 	}
 	did, err := ops.ReplayAll(ctx, r.Config.Store, request, a)
 	skipped, hasSkipped := errors.AsType[*store.SkippedError](err)
@@ -78,7 +78,7 @@ func replay(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	if request.Reopen {
 		text += ", and " + counted(a, did.Reopened, "finished one", "finished ones") + " sent again"
 	}
-	return Change{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
+	return changeData{Count: did.Added + did.Reopened, Added: did.Added, Reopened: did.Reopened, Text: text + earlyText(a)}, err
 }
 
 // paused returns what a pause concerns: a receiver, or a whole lane.
@@ -93,9 +93,9 @@ func (r *request) paused() (lane, receiver, text string, err error) {
 	return lane, receiver, cmp.Or(stored.ShownName(receiver), "lane "+lane), err
 }
 
-func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func pause(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	lane, receiver, text, err := r.paused()
-	c := Change{Text: text + tense(a, " is paused", " would be paused")}
+	c := changeData{Text: text + tense(a, " is paused", " would be paused")}
 	if err != nil {
 		return c, err
 	}
@@ -112,9 +112,9 @@ func pause(ctx context.Context, r *request, a ops.Action) (Change, error) {
 	return c, err
 }
 
-func resume(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func resume(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	lane, receiver, text, err := r.paused()
-	c := Change{Text: text + tense(a, " is resumed", " would be resumed")}
+	c := changeData{Text: text + tense(a, " is resumed", " would be resumed")}
 	if err != nil {
 		return c, err
 	}

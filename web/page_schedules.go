@@ -73,16 +73,16 @@ func schedules(r *request) (_ any, err error) {
 // onSchedule returns the action that calls a function of package ops with the schedule of the form.
 func onSchedule(
 	change func(ctx context.Context, st store.Store, name string, a ops.Action) (ops.Effect, error),
-) func(context.Context, *request, ops.Action) (Change, error) {
-	return func(ctx context.Context, r *request, a ops.Action) (Change, error) {
+) func(context.Context, *request, ops.Action) (changeData, error) {
+	return func(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 		if !r.Form.Has("schedule") {
-			return Change{}, refuse("name a schedule")
+			return changeData{}, refuse("name a schedule")
 		}
 		return changeOf(change(ctx, r.Store, r.FormValue("schedule"), a))
 	}
 }
 
-func pauseSchedule(ctx context.Context, r *request, a ops.Action) (Change, error) {
+func pauseSchedule(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	pause := func(ctx context.Context, st store.Store, name string, a ops.Action) (ops.Effect, error) {
 		return ops.PauseSchedule(ctx, st, name, forParam.of(r), a)
 	}

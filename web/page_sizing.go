@@ -26,18 +26,18 @@ var sizingSection = section{
 	},
 }
 
-// Lane compares how long messages of a lane wait in the queue with its queue lease.
-type Lane struct {
+// laneData compares how long messages of a lane wait in the queue with its queue lease.
+type laneData struct {
 	planner.Lane
 	QueueLease float64         `json:"queue_lease_seconds"`
 	Advice     *planner.Report `json:"advice"`            // null if Missing says why
 	Missing    string          `json:"missing,omitempty"` // what the advice lacks
-	Plan       *Plan           `json:"plan,omitempty"`
+	Plan       *planData           `json:"plan,omitempty"`
 }
 
 // lanePage is a Lane as the pages and the API show it.
 type lanePage struct {
-	*Lane
+	*laneData
 	AsynqQueue string    `json:"asynq_queue,omitempty"`
 	Form       *scenario `json:"-"`
 	Picture    *picture  `json:"-"`
@@ -47,13 +47,13 @@ type lanePage struct {
 }
 
 // Name returns the name of the lane.
-func (l *lanePage) Name() string { return l.Lane.Lane.Lane }
+func (l *lanePage) Name() string { return l.laneData.Lane.Lane }
 
 // Wait returns the wait in the queue that the picture compares with the lease.
 func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 // Measurements returns what is measured on the lane, as the command prints it.
-func (l *lanePage) Measurements() []string { return planner.Measurements(&l.Lane.Lane, l.Plan.Advice) }
+func (l *lanePage) Measurements() []string { return planner.Measurements(&l.laneData.Lane, l.Plan.Advice) }
 
 // Timeouts returns the advice for the options of the lane's receivers.
 func (l *lanePage) Timeouts() []string { return planner.Timeouts(l.Advice) }
@@ -151,7 +151,7 @@ func (r *request) judge(name string, running ops.Measurement, since time.Time) *
 	source := planner.FromLane(r.Store, name, running, since)
 	question := source.Question()
 	report, err := planner.Answer(r.Context(), source, planner.Request{Question: question, AveragesOnly: true})
-	lane := &Lane{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
+	lane := &laneData{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
 	case err == nil:
 		lane.Advice.Live = nil // the lane has the same values
@@ -163,7 +163,7 @@ func (r *request) judge(name string, running ops.Measurement, since time.Time) *
 	default:
 		lane.Missing = err.Error()
 	}
-	return &lanePage{Lane: lane, AsynqQueue: running.AsynqQueue, source: source}
+	return &lanePage{laneData: lane, AsynqQueue: running.AsynqQueue, source: source}
 }
 
 // plan reads the form and answers it. Unless the URL names a period, a lane with too few runs gets the form for averages.
@@ -186,7 +186,7 @@ func (r *request) plan(l *lanePage, replays bool) (err error) {
 	case err != nil:
 		return refuse("%s", inFields(err.Error()))
 	}
-	l.Plan = &Plan{
+	l.Plan = &planData{
 		Sliders: form.inputs, Backlog: req.Scenario.Load.Backlog, Workers: req.Load.Workers, Run: form.value("run"),
 		Advice: report, Command: req.Scenario.Command(),
 	}
@@ -200,6 +200,6 @@ func (r *request) plan(l *lanePage, replays bool) (err error) {
 }
 
 // Share returns a duration as a percentage of the width of the chart that compares the waits with the lease.
-func (l *Lane) Share(seconds float64) string {
+func (l *laneData) Share(seconds float64) string {
 	return fmt.Sprintf("%.1f", 100*seconds/max(l.QueueLease, l.WaitP99, l.OldestWait))
 }

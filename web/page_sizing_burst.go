@@ -12,8 +12,8 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
-// Burst is what happens to a backlog that relays without a window enqueue at once.
-type Burst struct {
+// burstData is what happens to a backlog that relays without a window enqueue at once.
+type burstData struct {
 	Text    string          `json:"text"`
 	End     sizing.End      `json:"end"`
 	Samples []sizing.Sample `json:"samples"`
@@ -29,7 +29,7 @@ const (
 // simulate simulates a burst. So that this is quick, one row and one worker can stand for
 // many: the rate of the workers, the variation of the total and the cost of stale messages stay
 // the same.
-func simulate(load sizing.Load) (*Burst, error) {
+func simulate(load sizing.Load) (*burstData, error) {
 	load.Backlog = max(1, load.Backlog)
 	each := math.Max(1, float64(load.Backlog)/simulatedRows)
 	workers := math.Max(1, math.Round(float64(load.Workers)/each))
@@ -53,7 +53,7 @@ func simulate(load sizing.Load) (*Burst, error) {
 	if err != nil {
 		return nil, refuse("%w", err)
 	}
-	b := &Burst{End: result.End}
+	b := &burstData{End: result.End}
 	last := all[len(all)-1]
 	for i := 0; i < len(all)-1; i += len(all)/burstSamples + 1 {
 		b.Samples = append(b.Samples, all[i])
@@ -69,7 +69,7 @@ func scale(d time.Duration, by float64) time.Duration {
 
 func many(n int, each float64) int { return int(math.Round(float64(n) * each)) }
 
-func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
+func (b *burstData) draw(load sizing.Load, last sizing.Sample) {
 	open := plot.Line{Name: "Unfinished", Color: plot.Blue}
 	queued := plot.Line{Name: "In the queue", Color: plot.Blue}
 	stale := plot.Line{Name: "Stale so far", Color: plot.Red}
@@ -105,7 +105,7 @@ func (b *Burst) draw(load sizing.Load, last sizing.Sample) {
 	b.Chart = inline(chart)
 }
 
-func (b *Burst) describe(last sizing.Sample) string {
+func (b *burstData) describe(last sizing.Sample) string {
 	finished := words.Count(last.Settled, "delivery has", "deliveries have") + " finished"
 	stale := "no message goes stale"
 	if last.StaleMessages > 0 {

@@ -16,14 +16,14 @@ import (
 	"github.com/waybill-go/waybill/sizing"
 )
 
-// Plan has the advice for a load that a user chooses.
-type Plan struct {
+// planData has the advice for a load that a user chooses.
+type planData struct {
 	Backlog int             `json:"backlog"`
 	Workers int             `json:"workers"`
 	Run     float64         `json:"run_seconds"`
 	Advice  *planner.Report `json:"advice"`
 	Command string          `json:"command"` // that gives the same advice
-	Burst   *Burst          `json:"burst"`
+	Burst   *burstData          `json:"burst"`
 	Sliders []slider        `json:"-"`
 	Leases  template.HTML   `json:"-"` // a chart; empty if relays have a window
 }

@@ -109,7 +109,7 @@ func TestSizingMeasured(t *testing.T) {
 		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough", "This replays 200 deliveries",
 			"mail.receipt: Use a Lease of 1m20s and a Timeout of 30s.", "start again within 1m20s instead of 5m")
 		b.has("/sizing/mail?question=burst", `name="run" value="1s"`, "the last 200 runs, the median wait")
-		var lane Lane
+		var lane laneData
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {
 			t.Fatal(err)
 		}
@@ -273,7 +273,7 @@ func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
 					}
 					time.Sleep(5 * time.Second)
 				}
-				var lane Lane
+				var lane laneData
 				if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/default")), &lane); err != nil {
 					t.Fatal(err)
 				}
