@@ -16,7 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/store"

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 )
 
 const afterCommit, beforeCommit, withOutbox = "Asynq after commit", "Asynq before commit", "Outbox"

@@ -21,7 +21,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/planner"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 )
 
 // capacity measures several rates, because batches grow with the rate.

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/internal/feature/plug"
 	feature "github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/schedule"

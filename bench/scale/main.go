@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 )
 
 // config has the servers and the flags.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"runtime"
 
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 )
 
 // footprint is the memory of the process after a garbage collection.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"

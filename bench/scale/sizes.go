@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 )
 
 // growth is a case that compares a usual size with ten times that size.

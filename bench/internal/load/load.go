@@ -17,8 +17,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/bench/internal/system"
-	"github.com/waybill-go/waybill/bench/scratch"
 )
 
 // Load describes a run.

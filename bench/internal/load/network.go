@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 )
 
 // network delays the answers of servers, without limiting their bandwidth.

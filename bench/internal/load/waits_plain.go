@@ -10,8 +10,8 @@ import (
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/bench/internal/system"
-	"github.com/waybill-go/waybill/bench/scratch"
 )
 
 // libraries run a scenario without Waybill. They keep their defaults, and use one queue for all jobs.

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/waybill-go/waybill/bench/scratch"
+	"github.com/waybill-go/waybill/bench/internal/scratch"
 	"github.com/waybill-go/waybill/store"
 )
 

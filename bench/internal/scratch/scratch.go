@@ -1,5 +1,5 @@
-// Package scratch is plumbing for the benchmarks of this module, and applications do not need it. It creates
-// databases and queues for one run of a benchmark on shared servers, and removes them after the run.
+// Package scratch creates databases and queues for one run of a benchmark on shared servers, and removes them after the
+// run.
 package scratch
 
 import (
