@@ -94,7 +94,7 @@ func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []n
 		}
 	}
 	for i, plan := range plans {
-		placeholders, rest := known.Placeholders(s.db.registry, plan, relayed.From(s.ctx).OnBehalf(), time.Now())
+		placeholders, rest := known.Placeholders(s.db.registry, plan, relayed.From(s.ctx).OnBehalf, time.Now())
 		for _, planned := range rest.Deliveries {
 			all = append(all, newDelivery{PlannedDelivery: planned, event: int64(i)})
 		}

@@ -30,6 +30,9 @@ func PauseForWriters(now time.Time) time.Duration {
 
 // Firing is the description. The zero value is a Fire of the application.
 type Firing struct {
+	// OnBehalf is set if the events' producer can't be given an error, because its transaction has ended or it has only
+	// sent a message. A target whose unique key is in use then goes without a delivery, and the event isn't refused.
+	OnBehalf bool
 	// Subscribed is set for incoming rows. It reports whether a receiver has a subscription to an event.
 	Subscribed func(receiver, event string) bool
 	// Planned is set for the event after a batch, which the program has planned.
@@ -46,9 +49,6 @@ type Firing struct {
 // Guard surrounds the planning of each receiver that has a key or targets function. Instead of calling plan, it can set
 // the receiver aside, which gives that receiver a placeholder.
 type Guard func(ctx context.Context, receiver string, plan func(context.Context) error) (setAside bool, err error)
-
-// OnBehalf reports whether a relay fires the events for a producer whose transaction has ended.
-func (f Firing) OnBehalf() bool { return f.Subscribed != nil || f.Planned }
 
 type key struct{}
 

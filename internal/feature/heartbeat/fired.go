@@ -29,7 +29,7 @@ type firedNames struct {
 func Fired(ctx context.Context, registry *waybill.Registry, plan *waybill.Plan) {
 	if value, found := fired.Load(registry); found && plan.Suppressed == "" && !relayed.From(ctx).Planned {
 		names := value.(*firedNames)
-		if firing := relayed.From(ctx); !firing.OwnTransaction && !firing.OnBehalf() && waybill.DeliveryFrom(ctx) == nil {
+		if firing := relayed.From(ctx); !firing.OwnTransaction && !firing.OnBehalf && waybill.DeliveryFrom(ctx) == nil {
 			names.byApplication.Store(true)
 		}
 		names.Lock()
