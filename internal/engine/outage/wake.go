@@ -50,7 +50,7 @@ func (r *recovery) beginRest() {
 // noteSuccess needs the lock. since is zero if the delivery is known not to have been parked.
 func (to *destination) noteSuccess(d *waybill.Delivery, since time.Time) {
 	to.share.noteAnswer(d)
-	if since.IsZero() || !to.canWake() {
+	if since.IsZero() || !to.canWake {
 		return
 	}
 	r := &to.outages

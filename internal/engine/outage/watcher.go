@@ -38,11 +38,13 @@ const (
 
 // Watcher follows the outages that one worker meets.
 type Watcher struct {
-	store  store.Store
-	table  deferral.Table
-	flows  flowrows.Table
-	log    *slog.Logger
-	inTest bool // of waybilltest, where only the test may use the store or let time pass
+	store store.Store
+	table deferral.Table
+	flows flowrows.Table
+	log   *slog.Logger
+	// canWake allows it to probe and wake deliveries in the background. Under waybilltest, only the test may use the store
+	// or let time pass.
+	canWake bool
 
 	stopping context.Context // ends the probes
 	running  context.Context // ends when the worker has recorded its last outcome
@@ -73,7 +75,7 @@ type destination struct {
 // NewWatcher doesn't connect.
 func NewWatcher(st store.Store, log *slog.Logger) *Watcher {
 	return &Watcher{
-		store: st, table: deferral.TableOf(st), flows: flowrows.TableOf(st), log: log, inTest: testhook.Of(st) != nil,
+		store: st, table: deferral.TableOf(st), flows: flowrows.TableOf(st), log: log, canWake: testhook.Of(st) == nil,
 		destinations: map[string]*destination{},
 	}
 }
@@ -94,11 +96,9 @@ func (w *Watcher) Start(ctx context.Context, lanes []string) (stop func()) {
 	}
 }
 
-func (w *Watcher) canWake() bool { return !w.inTest }
-
 // adopt takes over the deliveries that earlier workers have parked.
 func (w *Watcher) adopt(lanes []string) {
-	for wait := time.Second; clock.Sleep(w.stopping, wait) && w.canWake(); wait = min(2*wait, longestPark) {
+	for wait := time.Second; clock.Sleep(w.stopping, wait) && w.canWake; wait = min(2*wait, longestPark) {
 		receivers, err := w.table.ParkedReceivers(w.stopping)
 		if err != nil { // the heartbeat warns if the database is down
 			w.log.Debug("outages not read, trying again", "error", err)
@@ -141,10 +141,10 @@ func (w *Watcher) Wait(d *waybill.Delivery, since time.Time, took time.Duration)
 	wait := min(max(parkFactor*lasted, shortestPark), longestPark)
 	to.share.noteFailure(d, lasted)
 	switch gap := to.share.gap(); {
-	case time.Since(to.shortWaitAt) >= gap+took && !to.share.isScarce() && (gap == probeEvery || w.canWake()):
+	case time.Since(to.shortWaitAt) >= gap+took && !to.share.isScarce() && (gap == probeEvery || w.canWake):
 		// One probe becomes due by itself. If this worker goes away, that tells another one or an autoscaler.
 		to.shortWaitAt, wait = time.Now(), min(wait, gap)
-	case !w.canWake():
+	case !w.canWake:
 		wait = min(lasted/parkFactor, shortestPark)
 	}
 	return max(probeEvery, min(wait, to.receiver.GiveUpAfter-lasted-took))
@@ -193,7 +193,7 @@ func (w *Watcher) Recorded(d *waybill.Delivery, ack store.Ack) {
 }
 
 func (to *destination) noteParked() {
-	to.hasParked = to.canWake()
+	to.hasParked = to.canWake
 	to.changed.Send()
 }
 
