@@ -52,13 +52,16 @@ func run(folder, baseline string, record bool) error {
 	if err != nil {
 		return err
 	}
-	var broken, added []string
+	var broken, added, leaked []string
 	for _, file := range files {
 		if m.packages[file.Name()] == nil {
 			broken = append(broken, file.Name()+": the package was removed")
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.packages)) {
+		for _, leak := range leaks(m.packages[name]) {
+			leaked = append(leaked, name+": "+leak)
+		}
 		for _, change := range m.changes(filepath.Join(baseline, name), m.packages[name]) {
 			if text := name + ": " + change.Message; change.Compatible {
 				added = append(added, text)
@@ -71,6 +74,7 @@ func run(folder, baseline string, record bool) error {
 		describe("these changes can break programs: if you intend them, tell users what to do in CHANGELOG.md, "+
 			"and run internal/test/compat/update.sh", broken),
 		describe("the API has additions: record them with internal/test/compat/update.sh", added),
+		describe("these names show a type of an internal package: unexport them, or give them a public type", leaked),
 	)
 }
 

@@ -60,3 +60,32 @@ func TestChanges(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaks(t *testing.T) {
+	folder := t.TempDir()
+	os.MkdirAll(filepath.Join(folder, "internal/till"), 0o700)
+	for name, text := range map[string]string{
+		"go.mod":                "module shop\ngo 1.24\n",
+		"internal/till/till.go": "package till\ntype Key int",
+		"shop.go": `package shop
+import "shop/internal/till"
+func Open() []till.Key { return nil }
+func open(till.Key) {}
+type Key = till.Key
+type Options struct { Key *till.Key; key till.Key }
+func (Options) Set(till.Key) {}
+type Store interface { Get() till.Key; driver }
+type driver interface { Lock(till.Key) }`,
+	} {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m, err := load(folder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fmt.Sprint(leaks(m.packages["shop.txt"])), "[Key Open Options.Set Options.Key Store.Get]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
