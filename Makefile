@@ -80,7 +80,7 @@ SYSTEM_PACKAGES = $(call PACKAGES_OF,system,./internal/test/behaviour ./cli ./in
 
 # `make race` looks where goroutines meet: at a short run of CONCURRENT, at backendtest on RabbitMQ, and at the tests
 # that match SOME_TESTS in SOME_PACKAGES, on every database. `make race-all` looks everywhere.
-CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/storage/owner ./internal/storage/port/... ./internal/test/failover ./internal/test/tracing ./store/internal/...
+CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/flow/... ./internal/ambient/... ./internal/storage/owner ./internal/storage/port ./internal/test/failover ./internal/test/tracing ./store/internal/...
 SOME_PACKAGES  = ./bridge ./internal/test/queues ./store/mysql ./store/postgres ./store/sqlite ./web ./metrics
 SOME_OF_STORES = TestStore/(Races|Together|Listen|^Transaction)|TestListen|TestWithTx|TestRelaysOfOneLane
 SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|TestRandomLoads|TestDeferralStops
@@ -135,7 +135,7 @@ dist: ## build release archives for Linux and macOS in dist/
 # `go list -export` compiles while the servers are installed and started.
 # Several packages already use all cores, and threads within one would only compete for them.
 test: ## run the quick tests (SHORT=false: on every database; ARGS=-count=1: without Go's test cache)
-	@$(GO) list -export $(if $(ALL),./internal/test/... ./internal/test/storetest,$(PKG)) >/dev/null 2>&1 & \
+	@$(GO) list -export $(if $(ALL),./internal/test/...,$(PKG)) >/dev/null 2>&1 & \
 	env="$$($(SERVICES) try postgres mariadb redis)" || exit 1; eval "$$env"; wait; \
 	WAYBILL_TEST_SHORT=$(SHORT) $(TOTALS) $@ $(TEST) -p $(JOBS) $(if $(ALL),-cpu 1) -skip '^Example' $(ARGS) $(PACKAGES)
 

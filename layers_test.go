@@ -1,7 +1,9 @@
 package waybill_test
 
 import (
+	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,27 +27,33 @@ const (
 	allClients   = storeClients + " " + queueClients
 	adapters     = "@/store/postgres/... @/store/sqlite/... @/store/mysql/... " +
 		"@/backend/asynq/... @/backend/river/... @/backend/amqp/..."
-	features    = "@/internal/feature/... @/internal/storage/taskrows @/internal/status/figures"
-	aboveStores = "@/internal/feature/... @/internal/engine/... @/internal/planner/... @/internal/status/... @/internal/connect/..."
-	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest @/internal/test/storetest"
+	features    = "@/internal/feature/... @/internal/flow/... @/internal/storage/taskrows @/internal/status/figures"
+	aboveStores = "@/internal/feature/... @/internal/flow @/internal/flow/flowrows @/internal/flow/sharedrate " +
+		"@/internal/engine/... @/internal/planner/... @/internal/status/... @/internal/connect/..."
+	testSupport = "@/internal/test/... @/bench/... @/backend/backendtest"
 )
 
 var layerRules = []layerRule{
 	{
 		reason:    "the root package is the lowest layer",
-		packages:  "@ @/internal/base/... @/internal/text/...",
+		packages:  "@ @/internal/base/... @/internal/text/... @/internal/flow/limit @/internal/flow/share",
 		forbidden: "@/store/... @/backend/... @/internal/storage/... " + aboveStores,
 	},
 	{
 		reason: "the engine and the tools work with any store and queue",
 		packages: "@ @/store @/store/sqltx @/backend @/backend/local @/relay @/worker/... @/bridge @/batch @/schedule " +
-			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/feature/... @/internal/storage/port/...",
+			"@/ops @/web @/metrics @/sizing/... @/declare @/internal/engine/... @/internal/feature/... @/internal/flow/... @/internal/storage/port",
 		forbidden: adapters + " " + storeClients + " " + queueClients,
 	},
 	{
 		reason: "a feature runs its own statements through package sqldb", packages: features + " @/internal/storage/sqldb/...",
 		forbidden: adapters + " " + storeClients + " @/store/internal/...",
 	},
+	{
+		reason: "a value in a context only describes a call", packages: "@/internal/ambient/...",
+		forbidden: adapters + " " + aboveStores,
+	},
+	{reason: "package store names these types", packages: "@/internal/storage/port", forbidden: "@/store/..."},
 	{reason: "the stores are built from these", packages: "@/internal/storage/...", forbidden: adapters + " " + aboveStores},
 	{
 		reason: "only features can plug into a store", packages: "@/store/...",
@@ -198,4 +206,32 @@ func matches(path, patterns string) bool {
 		parent, below := strings.CutSuffix(pattern, "/...")
 		return path == parent || (below && strings.HasPrefix(path, parent+"/"))
 	})
+}
+
+// abilityCheck matches a type assertion that asks a store or its tables for an optional interface.
+var abilityCheck = regexp.MustCompile(`, \w+ :?= (\S+\.)?(st|[sS]tore|db|tables|Tables\(\))\.\([^*]\w`)
+
+// A store has one contract, and what only Waybill calls is internal, so no comment has to warn users of it.
+func TestNoSecondContract(t *testing.T) {
+	t.Parallel()
+	for name, files := range listPackages(t, "-f", `{{.ImportPath}} {{join .GoFiles " "}}`) {
+		if matches(name, testSupport) {
+			continue
+		}
+		for _, file := range files {
+			path := "." + strings.TrimPrefix(name, "@") + "/" + file
+			source, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for line := range strings.Lines(string(source)) {
+				if strings.Contains(line, ".(") && abilityCheck.MatchString(line) {
+					t.Errorf("%s: a wrapper would lose this ability, so add the method to store.Store:\n%s", path, line)
+				}
+				if strings.Contains(line, "lumbing") && !strings.Contains(name, "/internal/") {
+					t.Errorf("%s: move what users don't call to an internal package:\n%s", path, line)
+				}
+			}
+		}
+	}
 }

@@ -45,3 +45,15 @@ func TestACorrectedCommandMakesAnotherBuild(t *testing.T) {
 		}
 	})
 }
+
+func TestDigestsOfARenamedCommandAreThoseOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry()
+	const text = "receivers:\n- {key: pdf, event: order.placed, renamed_from: invoice, exec: [echo, a]}\n"
+	if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), declare.Load(reg, path)); err != nil {
+		t.Fatal(err)
+	}
+	if digest, build := heartbeat.Digest(reg), heartbeat.BuildDigest(reg); digest != "08c445" || build != "7b8b43" {
+		t.Errorf("the digests are %s and %s", digest, build)
+	}
+}

@@ -176,10 +176,13 @@ type schemas struct {
 	comments map[string]string // of fields, by names such as ops.Report.OK
 }
 
-// schemaNames has the pages whose schema is named after the exported type that they embed.
-var schemaNames = map[string]string{
-	"web.overviewPage": "web.Overview", "web.deliveriesPage": "web.Deliveries", "web.lanePage": "web.Lane",
-}
+// schemaName returns the name of a type's schema. Generated clients use these names, so they stay when a type is renamed.
+var schemaName = strings.NewReplacer(
+	"planner.", "advice.", "pages.", "ops.", "web.helpButton", "web.Button",
+	"web.overviewPage", "web.Overview", "web.deliveriesPage", "web.Deliveries", "web.lanePage", "web.Lane",
+	"web.deliveryData", "web.Delivery", "web.errorsData", "web.Errors", "web.planData", "web.Plan",
+	"web.burstData", "web.Burst", "web.changeData", "web.Change",
+).Replace
 
 func (s schemas) of(t reflect.Type) *schema {
 	switch {
@@ -192,7 +195,7 @@ func (s schemas) of(t reflect.Type) *schema {
 	case reflect.Pointer:
 		return s.of(t.Elem())
 	case reflect.Struct:
-		name := cmp.Or(schemaNames[t.String()], strings.Replace(t.String(), "planner.", "advice.", 1)) // as released
+		name := schemaName(t.String())
 		if s.all[name] == nil {
 			described := &schema{Type: "object", Properties: map[string]*schema{}}
 			s.all[name] = described
@@ -305,7 +308,7 @@ func (s schemas) compare(t *testing.T) {
 func readComments(t *testing.T) map[string]string {
 	t.Helper()
 	comments := map[string]string{}
-	for name, folder := range map[string]string{"web": ".", "ops": "../ops", "store": "../store", "backend": "../backend", "sizing": "../sizing", "planner": "../internal/planner"} {
+	for name, folder := range map[string]string{"web": ".", "ops": "../ops", "store": "../store", "backend": "../backend", "sizing": "../sizing", "planner": "../internal/planner", "pages": "../internal/status/pages"} {
 		files, err := os.ReadDir(folder)
 		if err != nil {
 			t.Fatal(err)

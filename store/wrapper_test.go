@@ -1,7 +1,6 @@
-package port_test
+package store_test
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -13,17 +12,18 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/engine/testhook"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
 
-// The tests in this file use only the public API, as a program that wraps its store does.
-
 // seen is what a wrapper has seen.
 type seen struct {
-	takes, takesBeside, heartbeats, batchedHeartbeats atomic.Int64
+	takes, takesBeside, heartbeats atomic.Int64
 }
 
 func (s *seen) take(ctx context.Context, st store.Store, request waybill.TakeRequest) ([]*waybill.Delivery, error) {
@@ -43,16 +43,9 @@ func (w embedsInterface) Take(ctx context.Context, request waybill.TakeRequest) 
 	return w.seen.take(ctx, w.Store, request)
 }
 
-func (w embedsInterface) Heartbeat(ctx context.Context, processes ...store.Process) (err error) {
-	for _, one := range processes {
-		err = cmp.Or(err, w.heartbeat(ctx, one))
-	}
-	return err
-}
-
-func (w embedsInterface) heartbeat(ctx context.Context, process store.Process) error {
-	w.seen.heartbeats.Add(1)
-	return w.Store.Heartbeat(ctx, process)
+func (w embedsInterface) Heartbeat(ctx context.Context, processes ...store.Process) error {
+	w.seen.heartbeats.Add(int64(len(processes)))
+	return w.Store.Heartbeat(ctx, processes...)
 }
 
 type embedsStore struct {
@@ -65,11 +58,11 @@ func (w embedsStore) Take(ctx context.Context, request waybill.TakeRequest) ([]*
 }
 
 func (w embedsStore) Heartbeat(ctx context.Context, processes ...store.Process) error {
-	w.seen.batchedHeartbeats.Add(int64(len(processes)))
+	w.seen.heartbeats.Add(int64(len(processes)))
 	return w.Store.Heartbeat(ctx, processes...)
 }
 
-// ownInfo builds its Info from the fields that every release has.
+// ownInfo builds its own Info.
 type ownInfo struct{ store.Store }
 
 func (w ownInfo) Info() store.Info {
@@ -77,20 +70,13 @@ func (w ownInfo) Info() store.Info {
 	return store.Info{Registry: info.Registry, Namespace: info.Namespace, TxTypes: info.TxTypes}
 }
 
-// hidden hides the store from reflection, as a type with a named field and its own methods does.
-type (
-	private = store.Store
-	hidden  struct{ private }
-)
-
 var wrappers = map[string]func(*sqlite.Store, *seen) store.Store{
 	"embeds the store":     func(st *sqlite.Store, s *seen) store.Store { return embedsStore{st, s} },
 	"embeds the interface": func(st *sqlite.Store, s *seen) store.Store { return embedsInterface{st, s} },
 	"two wrappers": func(st *sqlite.Store, s *seen) store.Store {
 		return &struct{ store.Store }{&embedsInterface{st, s}}
 	},
-	"own Info":    func(st *sqlite.Store, s *seen) store.Store { return ownInfo{embedsInterface{st, s}} },
-	"named field": func(st *sqlite.Store, s *seen) store.Store { return hidden{embedsInterface{st, s}} },
+	"own Info": func(st *sqlite.Store, s *seen) store.Store { return ownInfo{embedsInterface{st, s}} },
 	"replaces the field": func(st *sqlite.Store, s *seen) store.Store {
 		st.Store = embedsInterface{st.Store, s}
 		return st
@@ -166,18 +152,55 @@ func TestWrapperSeesEachTakeWithItsRequest(t *testing.T) {
 	})
 }
 
-// Two relays and a worker write their heartbeats together, unless that would bypass the wrapper.
 func TestWrapperSeesEachHeartbeat(t *testing.T) {
+	withEachWrapper(t, func(t *testing.T, b *testBundle) {
+		time.Sleep(time.Minute)
+		if n := b.seen.heartbeats.Load(); n < 9 {
+			t.Errorf("the wrapper saw %d heartbeats of three processes in a minute", n)
+		}
+	})
+}
+
+func TestStoreIsFoundInsideEachWrapper(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"embeds the store", "embeds the interface", "named field"} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				b := setup(t, wrappers[name])
-				time.Sleep(time.Minute)
-				if n := b.seen.heartbeats.Load() + b.seen.batchedHeartbeats.Load(); n < 9 {
-					t.Errorf("the wrapper saw %d heartbeats of three processes in a minute", n)
-				}
-			})
+	for name, wrap := range wrappers {
+		bubble.Run(t, name, func(t *testing.T) {
+			inner := sqlitetest.Memory(t, waybill.NewRegistry())
+			wrapped := wrap(inner, &seen{})
+			if got := sqlite.StoreFrom(port.WithStore(t.Context(), wrapped)); got == nil || got.DB() != inner.DB() {
+				t.Errorf("StoreFrom returns %v, want the wrapped store", got)
+			}
+			state, remove := testhook.Add(inner, nil)
+			defer remove()
+			if testhook.Of(wrapped) != state {
+				t.Error("waybilltest doesn't recognize the store")
+			}
+			if wrapped.IsBare(wrapped) {
+				t.Error("the wrapper counts as a bare store, so it would not see the payloads")
+			}
 		})
+	}
+}
+
+func TestStubWithoutAStoreIsNoStore(t *testing.T) {
+	t.Parallel()
+	if got := sqlite.StoreFrom(port.WithStore(t.Context(), struct{ store.Store }{})); got != nil {
+		t.Errorf("StoreFrom returns %v", got)
+	}
+}
+
+type concealer struct{ store.Store }
+
+func (concealer) Conceal(_ context.Context, result any) error {
+	*result.(*string) = ""
+	return nil
+}
+
+func TestWrappedConcealerStillConceals(t *testing.T) {
+	t.Parallel()
+	var wrapped store.Store = ownInfo{concealer{}}
+	text := "secret"
+	if err := wrapped.Conceal(t.Context(), &text); err != nil || text != "" {
+		t.Errorf("got %q, %v", text, err)
 	}
 }
