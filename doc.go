@@ -87,10 +87,11 @@
 //
 // The manual begins at docs/README.md in this module.
 //
-// # Plumbing
+// # How a delivery runs
 //
-// You won't need [Take], [Taken], [Refusal], [Rows], [Row], [Lease], [Plan] or [PlannedDelivery] in an application.
-// They are exported for Waybill's own workers and stores. You only need [Message] if you connect a queue of your own.
+// A store writes the rows that [Registry.Plan] returns. A relay claims a row and sends a [Message] through the queue.
+// A worker then calls [Take], which only succeeds under that claim, and keeps the row with a [Lease] while the receiver
+// runs. Packages [relay] and [worker] do all this for you.
 //
 // [amqp]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp
 // [amqp.Inbox]: https://pkg.go.dev/github.com/waybill-go/waybill/backend/amqp#Inbox

@@ -16,7 +16,7 @@ var errorsSection = section{
 	}},
 }
 
-// errorsData are the causes of failed attempts.
+// errorsData has the causes of failed attempts.
 type errorsData struct {
 	At       time.Time   `json:"at"`
 	Since    time.Time   `json:"since"`

@@ -32,10 +32,10 @@ type laneData struct {
 	QueueLease float64         `json:"queue_lease_seconds"`
 	Advice     *planner.Report `json:"advice"`            // null if Missing says why
 	Missing    string          `json:"missing,omitempty"` // what the advice lacks
-	Plan       *planData           `json:"plan,omitempty"`
+	Plan       *planData       `json:"plan,omitempty"`
 }
 
-// lanePage is a Lane as the pages and the API show it.
+// lanePage is a lane as the pages and the API show it.
 type lanePage struct {
 	*laneData
 	AsynqQueue string    `json:"asynq_queue,omitempty"`
@@ -53,7 +53,9 @@ func (l *lanePage) Name() string { return l.laneData.Lane.Lane }
 func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 // Measurements returns what is measured on the lane, as the command prints it.
-func (l *lanePage) Measurements() []string { return planner.Measurements(&l.laneData.Lane, l.Plan.Advice) }
+func (l *lanePage) Measurements() []string {
+	return planner.Measurements(&l.laneData.Lane, l.Plan.Advice)
+}
 
 // Timeouts returns the advice for the options of the lane's receivers.
 func (l *lanePage) Timeouts() []string { return planner.Timeouts(l.Advice) }
