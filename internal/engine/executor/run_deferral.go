@@ -3,6 +3,8 @@ package executor
 import (
 	"cmp"
 	"context"
+	"database/sql"
+	"errors"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -46,6 +48,8 @@ func (e *Executor) dateDeferral(
 		return since
 	}
 	switch last, err := table.LastRun(ctx, d.ID); {
+	case errors.Is(err, sql.ErrNoRows): // the run has lost its lease, and another worker has finished the delivery
+		return since
 	case err != nil:
 		e.failures.Warn("last deferral not read, so this one doesn't count as an attempt", "error", err)
 		return endedAt
