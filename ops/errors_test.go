@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -154,7 +155,7 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 			}
 			for _, call := range calls {
 				err := errorOf(t, st, call[0], call[1:]...)
-				if _, unknown := errors.AsType[*ops.NotFoundError](err); err != nil && !unknown && !isInputError(err) {
+				if err != nil && !errors.As(err, new(*input.Error)) { // both InputError and NotFoundError wrap one
 					t.Errorf("%T with %.5q: %.200v", call[0], text, err)
 				}
 			}

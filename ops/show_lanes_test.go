@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -19,7 +20,7 @@ var now = time.Date(2026, 12, 1, 9, 0, 0, 0, time.UTC)
 
 // testStore has fixed counts and processes. It records pauses.
 type testStore struct {
-	store.Store // nil: every other method panics
+	store.Store // an empty one
 	registry    *waybill.Registry
 	counts      []store.Count
 	processes   []store.Process
@@ -57,7 +58,7 @@ func setup(t *testing.T) *testStore {
 	if err := reg.Err(); err != nil {
 		t.Fatal(err)
 	}
-	return &testStore{registry: reg, processes: []store.Process{
+	return &testStore{Store: memstore.New(t, reg), registry: reg, processes: []store.Process{
 		{ID: "relay-1", Kind: "relay", SeenAt: now.Add(-5 * time.Second), Lanes: []string{"mail", "crm"}},
 		{ID: "worker-1", Kind: "worker", SeenAt: now.Add(-5 * time.Second), Lanes: []string{"mail"}, Slots: 4, Receivers: []string{"crm.sync"}},
 		{ID: "worker-2", Kind: "worker", SeenAt: now.Add(-time.Hour), Lanes: []string{"old"}, Receivers: []string{"removed"}},

@@ -1458,7 +1458,7 @@ components:
                   description: 'of those that run: their worker has stopped its heartbeats'
                   type: integer
               name:
-                  description: 'for people: see ReceiverName'
+                  description: for people, as in "queue bulk" for a queue of an Asynq Outbox
                   type: string
               oldest:
                   description: Oldest is when the oldest owed delivery was due for the first time, before its attempts.
@@ -2912,7 +2912,7 @@ components:
                   description: its name, or that of its file
                   type: string
               kind:
-                  description: PostgreSQL, MySQL or SQLite; empty for a store of your own
+                  description: PostgreSQL, MySQL or SQLite
                   type: string
               label:
                   description: set by the operator, such as production
@@ -3039,7 +3039,7 @@ components:
                   description: 'of those that run: their worker has stopped its heartbeats'
                   type: integer
               name:
-                  description: 'for people: see ReceiverName'
+                  description: for people, as in "queue bulk" for a queue of an Asynq Outbox
                   type: string
               oldest:
                   description: Oldest is when the oldest owed delivery was due for the first time, before its attempts.

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/fault"
 	"github.com/waybill-go/waybill/store"
@@ -171,26 +173,31 @@ func TestCallsEndOnASilentServer(t *testing.T) {
 		proxy.Hold()
 		claim := waybill.Message{DeliveryID: 1, ClaimedBy: "x", ClaimedAt: time.Now()}
 		values := map[string][]any{ // arguments that make the method ask the database
-			"FireAll": {orderPlaced{1}}, "Listen": {"mail", func() {}}, "Lane": {"mail"},
+			"FireAll": {orderPlaced{1}}, "Lanes": {[]string{"mail"}}, "Poll": {[]string{"mail"}},
+			"Listen":      {store.ListenRequest{Lane: "mail", Notify: func() {}}},
 			"Transaction": {"", func(context.Context, any, store.Store) error { return nil }},
 			"Claim":       {store.ClaimRequest{Relay: "r", Receivers: []string{"mail"}, Limit: 1, Lease: time.Minute}},
-			"Release":     {[]waybill.Message{claim}, time.Duration(0)}, "Take": {"w", []waybill.Message{claim}},
-			"Extend": {claim, time.Minute}, "Lookup": {[]int64{1}}, "Ack": {[]store.Ack{{Message: claim}}},
+			"Release":     {store.ReleaseRequest{Claims: []waybill.Message{claim}}},
+			"Take":        {waybill.TakeRequest{Worker: "w", Messages: []waybill.Message{claim}}},
+			"Extend":      {claim, time.Minute}, "Lookup": {[]int64{1}}, "Ack": {[]store.Ack{{Message: claim}}},
 			"Heartbeat": {store.Process{}}, "Pause": {store.PauseRequest{Lane: "mail"}}, "Resume": {"mail", ""},
 			"Deliveries": {store.Filter{}}, "History": {store.HistoryFilter{}}, "Events": {store.EventFilter{}},
 			"Retry": {store.Filter{}}, "Cancel": {store.Filter{}}, "Replay": {"mail", store.EventFilter{}},
-			"Matching": {store.Filter{}}, "Errors": {time.Now()}, "FindEvents": {store.Search{Path: []string{"ID"}, Value: "1"}},
+			"Matching": {store.CountRequest{}}, "Errors": {time.Now()}, "FindEvents": {store.Search{Path: []string{"ID"}, Value: "1"}},
 			"AddTally": {[]store.Tally{{Receiver: "mail", Failed: 1}}}, "Tallies": {time.Now()}, "Prune": {store.PruneRequest{Keep: time.Hour}},
 			"TallyHour": {time.Now()}, "Routes": {time.Now(), 10},
 			"Check": nil, "Now": nil, "Processes": nil, "Pauses": nil, "Counts": nil, "Sample": nil, "Database": nil,
+			"AwaitReplays": {store.Filter{}}, "InterruptRuns": {store.Filter{}}, "CancelRetries": {store.Filter{}},
+			"Interrupted": {[]int64{1}}, "EndedSessions": {[]int64{1}}, "FindByOwnIDs": {port.OwnIDs{DedupeKey: "a"}, time.Time{}},
 		}
 		var calls sync.WaitGroup
-		port := reflect.TypeFor[store.Store]()
-		for i := range port.NumMethod() {
-			name := port.Method(i).Name
+		// These send nothing, can't fail, or only run in a transaction. The caller limits Fire and HoldSession.
+		exempt := strings.Fields("Conceal TablesIn TaskRows LockKeys Retake Fire HoldSession")
+		for method := range reflect.TypeFor[store.Store]().Methods() {
+			name := method.Name
 			args, ok := values[name]
 			if !ok {
-				if name != "Info" && name != "Fire" { // one sends nothing, and the caller limits the other
+				if slices.Contains(slices.Collect(method.Type.Outs()), reflect.TypeFor[error]()) && !slices.Contains(exempt, name) {
 					t.Errorf("%s is not tested", name)
 				}
 				continue

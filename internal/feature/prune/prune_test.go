@@ -30,6 +30,8 @@ type testBundle struct {
 
 func (b *testBundle) Info() store.Info { return store.Info{Keep: b.keep} }
 
+func (*testBundle) HasOneWriter() bool { return false }
+
 func (b *testBundle) Prune(_ context.Context, request store.PruneRequest) (store.Pruned, error) {
 	time.Sleep(b.takes)
 	b.mu.Lock()

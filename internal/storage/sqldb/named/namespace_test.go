@@ -32,7 +32,7 @@ func TestLiteralsThatNameTablesAreMarked(t *testing.T) {
 	repository := os.DirFS("../../../..")
 	unmarked := regexp.MustCompile(`[^/]'waybill[._]\w+'`)
 	var files []string
-	for _, pattern := range []string{"store/*/*.go", "store/internal/*/*.go", "internal/*/sql_*.go", "internal/*/*/sql_*.go", "internal/feature/*/*.go", "internal/feature/*/*/*.go"} {
+	for _, pattern := range []string{"store/*/*.go", "store/internal/*/*.go", "internal/*/*/sql_*.go", "internal/flow/*/*.go", "internal/feature/*/*.go", "internal/feature/*/*/*.go"} {
 		found, _ := fs.Glob(repository, pattern)
 		if len(found) == 0 {
 			t.Errorf("no file matches %s", pattern)
