@@ -118,6 +118,7 @@ func TestMistakes(t *testing.T) {
 		{"unknown field at the top", "version: 1\n" + receiver(""), "r.yaml:1: version: unknown field: use one of receivers, lanes"},
 		{"wildcard without quotes", "receivers:\n- key: a\n  event: *\n", "r.yaml:3: this is not YAML: "},
 		{"tab", "receivers:\n\t- key: a\n", "r.yaml:2: this is not YAML: the line begins with a tab"},
+		{"joined files", receiver("\ufeff- key: b\n  event: x\n"), "r.yaml:5: the line begins with a byte order mark"},
 		{"no-break space", "receivers:\n- key:\u00a0a\n  event: x\n", "r.yaml:2: this is not YAML: the line has a no-break space"},
 		{"no-break space long before the parser fails", "default_lease:\u00a080s\n\n\n" + receiver(""), "r.yaml:1: this is not YAML: the line has a no-break space"},
 		{"no-break space as indentation", "receivers:\n  - key: a\n\u00a0   backoff:\n      base: 1s\n      max: 2s\n    event: x\n", "r.yaml:3: this is not YAML: the line has a no-break space"},

@@ -15,6 +15,10 @@ import (
 
 // parse returns the root of the file's only document, or nil for an empty file.
 func (f *file) parse(data []byte) *yaml.Node {
+	if before, _, found := bytes.Cut(data, []byte("\n\ufeff")); found { // the parser would take it for part of a name
+		f.fail(bytes.Count(before, []byte("\n"))+2, "the line begins with a byte order mark, as after joining files: remove it")
+		return nil
+	}
 	loader, err := yaml.NewLoader(bytes.NewReader(data))
 	if err != nil {
 		f.failParse(err, data)
