@@ -47,4 +47,4 @@ func (r *request) nounsOf(data any) phrase.Nouns {
 
 func (p *receiverPage) subject() string   { return p.Key }
 func (p *deliveriesPage) subject() string { return p.receiver }
-func (d *deliveryData) subject() string       { return d.Receiver }
+func (d *deliveryData) subject() string   { return d.Receiver }

@@ -1,6 +1,10 @@
 package read
 
-import "github.com/waybill-go/waybill/store"
+import (
+	"cmp"
+
+	"github.com/waybill-go/waybill/store"
+)
 
 // Source is what a report was calculated from. By embedding it, ops.Report carries it to package pages without making it
 // a part of its API.
@@ -14,8 +18,8 @@ func NewSource(state *State, st store.Store) Source { return Source{state, st} }
 
 func (s Source) source() Source { return s }
 
-// SourceOf returns the state and the store of a value that embeds Source.
+// SourceOf returns the state and the store of a value that embeds Source. One that was decoded from JSON has an empty state.
 func SourceOf(value interface{ source() Source }) (*State, store.Store) {
 	s := value.source()
-	return s.state, s.store
+	return cmp.Or(s.state, new(State)), s.store
 }
