@@ -167,7 +167,7 @@ func TestStoreIsFoundInsideEachWrapper(t *testing.T) {
 		bubble.Run(t, name, func(t *testing.T) {
 			inner := sqlitetest.Memory(t, waybill.NewRegistry())
 			wrapped := wrap(inner, &seen{})
-			if got := sqlite.StoreFrom(port.WithStore(t.Context(), wrapped)); got == nil || got.DB() != inner.DB() {
+			if got := sqlite.StoreFrom(port.WithStore(t.Context(), wrapped)); got != inner {
 				t.Errorf("StoreFrom returns %v, want the wrapped store", got)
 			}
 			state, remove := testhook.Add(inner, nil)

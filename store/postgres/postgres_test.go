@@ -241,7 +241,7 @@ func TestStoreFrom(t *testing.T) {
 	for name, st := range map[string]store.Store{
 		"the store": s, "a type that embeds it": struct{ *Store }{s}, "a wrapper": wrapped{s}, "two wrappers": &wrapped{&wrapped{s}},
 	} {
-		if found := StoreFrom(port.WithStore(t.Context(), st)); found == nil || found.operations != s.operations {
+		if found := StoreFrom(port.WithStore(t.Context(), st)); found != s {
 			t.Errorf("%s: found %p, want %p", name, found, s)
 		}
 	}

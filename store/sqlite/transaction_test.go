@@ -212,7 +212,7 @@ func TestStoreFrom(t *testing.T) {
 			t.Errorf("%s events are left of a transaction that was rolled back", got)
 		}
 		for _, wrapped := range []store.Store{struct{ *sqlite.Store }{st}, struct{ store.Store }{st}, &struct{ store.Store }{st}} {
-			if got := sqlite.StoreFrom(port.WithStore(t.Context(), wrapped)); got == nil || got.DB() != st.DB() {
+			if got := sqlite.StoreFrom(port.WithStore(t.Context(), wrapped)); got != st {
 				t.Errorf("got %p, want the store in a %T", got, wrapped)
 			}
 		}
