@@ -4,13 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -26,7 +23,7 @@ import (
 // traffic is a tracer of pgx.
 type traffic struct {
 	sync.Mutex
-	statements map[string]bool
+	statements map[string]int
 	roundTrips int
 }
 
@@ -35,7 +32,7 @@ func (c *traffic) add(ctx context.Context, statements ...*pgx.QueuedQuery) conte
 	defer c.Unlock()
 	c.roundTrips++
 	for _, statement := range statements {
-		c.statements[statement.SQL] = true
+		c.statements[statement.SQL]++
 	}
 	return ctx
 }
@@ -52,9 +49,9 @@ func (*traffic) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)
 func (*traffic) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
 func (*traffic) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
 
-// trafficOf runs a program with five lanes for two minutes, in which it fires one event.
+// trafficOf runs a program with five lanes for two minutes, in which it fires ten events.
 func trafficOf(t *testing.T, wrap func(store.Store) store.Store) *traffic {
-	sent := &traffic{statements: map[string]bool{}}
+	sent := &traffic{statements: map[string]int{}}
 	bubble.Test(t, func(t *testing.T) {
 		config := services.PoolConfig(t, services.Migrated(t))
 		config.ConnConfig.Tracer, config.MaxConns = sent, 4
@@ -81,11 +78,12 @@ func trafficOf(t *testing.T, wrap func(store.Store) store.Store) *traffic {
 				t.Error(err)
 			}
 		})
-		time.Sleep(10 * time.Second)
-		if _, err := st.FireAll(t.Context(), tick{}); err != nil {
-			t.Fatal(err)
+		for range 10 {
+			time.Sleep(12 * time.Second)
+			if _, err := st.FireAll(t.Context(), tick{}); err != nil {
+				t.Fatal(err)
+			}
 		}
-		time.Sleep(110 * time.Second)
 	})
 	return sent
 }
@@ -94,8 +92,12 @@ func TestEmptyWrapperCausesTheStatementsOfItsStore(t *testing.T) {
 	t.Parallel()
 	bare := trafficOf(t, func(st store.Store) store.Store { return st })
 	wrapped := trafficOf(t, func(st store.Store) store.Store { return struct{ store.Store }{st} })
-	if diff := cmp.Diff(slices.Sorted(maps.Keys(bare.statements)), slices.Sorted(maps.Keys(wrapped.statements))); diff != "" {
-		t.Errorf("the statements differ (-bare +wrapped):\n%s", diff)
+	for _, pair := range [][2]*traffic{{bare, wrapped}, {wrapped, bare}} {
+		for text, times := range pair[0].statements {
+			if times > 5 && pair[1].statements[text] == 0 { // rarer ones can be housekeeping, which starts at a random time
+				t.Errorf("the bare store sends this %d times, and the wrapper %d:\n%s", bare.statements[text], wrapped.statements[text], text)
+			}
+		}
 	}
 	t.Logf("%d round trips, and %d with the wrapper", bare.roundTrips, wrapped.roundTrips)
 	if wrapped.roundTrips > bare.roundTrips*5/4 { // polls have a jitter
