@@ -48,6 +48,12 @@
 // your database, declare it with [OnTx]. It then runs in the transaction that records its success, and its writes
 // happen exactly once.
 //
+// # Transactions
+//
+// A call that writes uses the transaction in its context, and returns an error if it can't. That transaction can come
+// from the InTx of [postgres.DB] or [sqltx.DB], from [WithTx], or from an [OnTx] receiver. To leave it, pass
+// WithTx(ctx, nil).
+//
 // # Where to find what
 //
 // If you keep your Asynq tasks or RabbitMQ messages:
@@ -59,7 +65,6 @@
 // To fire events:
 //
 //   - In the transactions of database/sql, GORM and other libraries: [FromSQL].
-//   - With the transaction in the context: [WithTx], and [postgres.DB] or [sqltx.DB] for your repositories.
 //   - Only once, with headers, or for a later time: [Envelope].
 //   - Periodically: [Every]. If each customer has their own times, use [EveryKey] and package [schedule].
 //   - After many other events have been handled: package [batch].

@@ -68,7 +68,7 @@ func TestACallWithTheMembersOfTwoBatches(t *testing.T) {
 							failed[i] = errors.New(failed[i].Error()) // as %v does
 						}
 					}
-					return waybill.Except(failed)
+					return waybill.Except(ctx, failed)
 				}, waybill.Options{MaxAttempts: 1})
 				st := b.db.Open(reg)
 				b.start(st, album{"a"}, batch.Options{}, listing{"a"}, listing{"a"})

@@ -245,7 +245,7 @@ func (s *site) receive(ctx context.Context, jobs []job) (err error) {
 		}
 	}
 	if s.many {
-		return waybill.Except(snoozed)
+		return waybill.Except(ctx, snoozed)
 	}
 	return snoozed[0]
 }

@@ -22,10 +22,14 @@ const attemptPoll = 200 * time.Millisecond
 // has succeeded or was cancelled is sent again only if status says so. One that is scheduled
 // for later needs action.Early.
 //
-// If no attempt ends within the timeout, the error says what the delivery waits for.
+// If no attempt ends within the timeout, the error says what the delivery waits for. It also returns an error if ctx has an
+// open transaction, because no worker could see the retry before its commit.
 func Attempt(
 	ctx context.Context, st store.Store, id int64, status waybill.Status, timeout time.Duration, action Action,
 ) (ended store.Attempt, err error) {
+	if ctx, err = st.LeaveTx(ctx); err != nil {
+		return ended, fmt.Errorf("wait for an attempt: %w", err)
+	}
 	before, err := Delivery(ctx, st, id, false)
 	if err != nil {
 		return ended, err

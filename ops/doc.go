@@ -10,7 +10,7 @@
 //   - [Pause], [Resume] and [SetLimit] control what is allowed to run.
 //   - [Leftovers] tells you whether removing Waybill would lose any work.
 //
-// To make a change inside your own transaction, call your store's WithTx method, and pass the result as the store.
+// A change is part of its context's transaction, if there is one: see [waybill.WithTx]. Reads never are.
 //
 // If a request is invalid, or refers to something that doesn't exist, you get an [InputError] or a [NotFoundError].
 //

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,7 +23,7 @@ var errNegative = errors.New("the reading is negative")
 func readings(calls *[][]reading) *waybill.Registry {
 	reg := waybill.NewRegistry()
 	waybill.Declare[reading](reg, "reading")
-	waybill.OnMany(reg, "store", func(_ context.Context, all []reading) error {
+	waybill.OnMany(reg, "store", func(ctx context.Context, all []reading) error {
 		*calls = append(*calls, all)
 		failed := map[int]error{}
 		for i, r := range all {
@@ -30,7 +31,7 @@ func readings(calls *[][]reading) *waybill.Registry {
 				failed[i] = errNegative
 			}
 		}
-		return waybill.Except(failed)
+		return waybill.Except(ctx, failed)
 	}, waybill.Options{Delay: time.Hour, MaxAttempts: 1})
 	return reg
 }
@@ -92,4 +93,30 @@ func TestDeliverCountsAFailedCallOnce(t *testing.T) {
 			t.Errorf("after the backoff, the counts are %+v", got)
 		}
 	})
+}
+
+func TestExceptAddsUpAndNeverLosesAFailure(t *testing.T) {
+	t.Parallel()
+	reg := waybill.NewRegistry()
+	waybill.Declare[reading](reg, "reading")
+	var kept context.Context
+	waybill.OnMany(reg, "store", func(ctx context.Context, all []reading) error {
+		kept = ctx
+		var checking sync.WaitGroup
+		for i, r := range all {
+			if r < 0 {
+				checking.Go(func() { _ = waybill.Except(ctx, map[int]error{i: errNegative}) })
+			}
+		}
+		checking.Wait()
+		return waybill.Except(ctx, map[int]error{0: nil})
+	})
+	if got := waybilltest.RunMany[reading](t, reg, "store", -1, 2, -3); !slices.Equal(got, []error{errNegative, nil, errNegative}) {
+		t.Errorf("RunMany returned %v", got)
+	}
+	for _, ctx := range []context.Context{t.Context(), kept} {
+		if err := waybill.Except(ctx, map[int]error{0: waybill.Permanent(errNegative)}); err == nil || waybill.IsPermanent(err) {
+			t.Errorf("outside a call, Except returned %v", err)
+		}
+	}
 }

@@ -17,11 +17,10 @@ import (
 
 // database hides which of the three databases the example runs on. Your program only needs the function for yours.
 type database struct {
-	db     *sql.DB
-	store  store.Store
-	withTx func(*sql.Tx) store.Store
-	close  func()
-	sql    statements
+	db    *sql.DB
+	store store.Store
+	close func()
+	sql   statements
 }
 
 type statements struct{ findCategory, addCategory, saveProduct string }
@@ -54,8 +53,7 @@ func openSQLite(ctx context.Context, path string, reg *waybill.Registry) (databa
 	if err != nil {
 		return database{}, err
 	}
-	withTx := func(tx *sql.Tx) store.Store { return st.WithTx(tx) }
-	return database{st.DB(), st, withTx, func() { st.Close() }, standardSQL}, nil
+	return database{st.DB(), st, func() { st.Close() }, standardSQL}, nil
 }
 
 func openPostgres(ctx context.Context, url string, reg *waybill.Registry) (database, error) {
@@ -67,8 +65,7 @@ func openPostgres(ctx context.Context, url string, reg *waybill.Registry) (datab
 		return database{}, err
 	}
 	st, err := postgres.Open(ctx, pool, reg)
-	withTx := func(tx *sql.Tx) store.Store { return st.WithTx(waybill.FromSQL(tx)) }
-	return database{stdlib.OpenDBFromPool(pool), st, withTx, pool.Close, standardSQL}, err
+	return database{stdlib.OpenDBFromPool(pool), st, pool.Close, standardSQL}, err
 }
 
 func openMySQL(ctx context.Context, dsn string, reg *waybill.Registry) (database, error) {
@@ -82,8 +79,7 @@ func openMySQL(ctx context.Context, dsn string, reg *waybill.Registry) (database
 	db.SetMaxOpenConns(10)
 	db.SetMaxIdleConns(10)
 	st, err := mysql.Open(ctx, dsn, reg)
-	withTx := func(tx *sql.Tx) store.Store { return st.WithTx(waybill.FromSQL(tx)) }
-	return database{db, st, withTx, func() { st.Close(); db.Close() }, mysqlSQL}, err
+	return database{db, st, func() { st.Close(); db.Close() }, mysqlSQL}, err
 }
 
 func (d database) createTables(ctx context.Context) error {

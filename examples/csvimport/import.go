@@ -48,16 +48,17 @@ func (s *shop) startImport(ctx context.Context, name, email string, rows []any) 
 		return 0, err
 	}
 	defer tx.Rollback() // does nothing after a commit
+	ctx = waybill.WithTx(ctx, waybill.FromSQL(tx))
 	var members []int64
 	for some := range slices.Chunk(rows, 1000) { // each call has to finish within the store's timeout
-		ids, err := s.withTx(tx).FireAll(ctx, some...)
+		ids, err := s.store.FireAll(ctx, some...)
 		if err != nil {
 			return 0, err
 		}
 		members = append(members, ids...)
 	}
 	options := batch.Options{Name: name, Receivers: batch.Only("import.save")}
-	if id, err = batch.Start(ctx, s.store, waybill.FromSQL(tx), ImportFinished{email}, members, options); err != nil {
+	if id, err = batch.Start(ctx, s.store, waybill.TxFrom(ctx), ImportFinished{email}, members, options); err != nil {
 		return 0, err
 	}
 	return id, tx.Commit()

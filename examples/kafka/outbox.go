@@ -73,7 +73,7 @@ func publisher(kafka producer) func(context.Context, []Message) error {
 				if start+sent == 0 {
 					return err // if one message is at fault, Waybill splits the call to find it
 				}
-				return waybill.Except(map[int]error{start + sent: err})
+				return waybill.Except(ctx, map[int]error{start + sent: err})
 			}
 		}
 		return nil

@@ -72,7 +72,7 @@ func inTurn(pool *pgxpool.Pool, kafka producer) func(context.Context, []Message)
 			if err := publish(ctx, messages[:i]); err != nil {
 				return err
 			}
-			return waybill.Except(map[int]error{i: wait})
+			return waybill.Except(ctx, map[int]error{i: wait})
 		}
 		return publish(ctx, messages)
 	}

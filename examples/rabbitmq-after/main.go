@@ -28,16 +28,17 @@ type shop struct {
 
 func (s *shop) placeOrder(ctx context.Context, email string) error {
 	return pgx.BeginFunc(ctx, s.db, func(tx pgx.Tx) error {
+		ctx := waybill.WithTx(ctx, tx)
 		var id int64
 		if err := tx.QueryRow(ctx, "INSERT INTO orders (email) VALUES ($1) RETURNING id", email).Scan(&id); err != nil {
 			return err
 		}
-		if err := s.rabbit.Publish(ctx, tx, "orders", "order.placed", false, false, amqp.Publishing{
+		if err := s.rabbit.PublishWithContext(ctx, "orders", "order.placed", false, false, amqp.Publishing{
 			DeliveryMode: amqp.Persistent, ContentType: "application/json", Body: fmt.Appendf(nil, `{"id":%d}`, id),
 		}); err != nil {
 			return err
 		}
-		if err := s.sendMail(waybill.WithTx(ctx, tx), email, "Thank you"); err != nil {
+		if err := s.sendMail(ctx, email, "Thank you"); err != nil {
 			return err
 		}
 		return chargeCard(email)

@@ -158,6 +158,10 @@ func TestRoundTrips(t *testing.T) {
 				count("take", func() { claims = s.take(claims) })
 				count("ack", func() { s.ack(claims, waybill.Succeeded) })
 			}
+			if !isMariaDB(s.T, s.pool) { // Fire checks that the transaction is still open
+				got["fire"] -= 2
+				got["new dedupe key"] -= 2
+			}
 			s.equal("round trips", got, want)
 		})
 	}

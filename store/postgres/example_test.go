@@ -77,7 +77,7 @@ func ExampleStore_Fire() {
 }
 
 // The order and its deliveries are cancelled together.
-func ExampleStore_WithTx() {
+func ExampleStore_cancel() {
 	ctx := context.Background()
 	pool, st, end, err := openExample(ctx, "example_with_tx")
 	if err != nil {
@@ -92,7 +92,7 @@ func ExampleStore_WithTx() {
 	}
 	err = pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
 		// … cancel the order …
-		cancelled, busy, err := st.WithTx(tx).Cancel(ctx, store.Filter{Events: []int64{id}})
+		cancelled, busy, err := st.Cancel(waybill.WithTx(ctx, tx), store.Filter{Events: []int64{id}})
 		fmt.Println("cancelled:", cancelled, "too late:", busy)
 		return err
 	})

@@ -192,7 +192,7 @@ func TestCallsEndOnASilentServer(t *testing.T) {
 		}
 		var calls sync.WaitGroup
 		// These send nothing, can't fail, or only run in a transaction. The caller limits Fire and HoldSession.
-		exempt := strings.Fields("Conceal TablesIn TaskRows LockKeys Retake Fire HoldSession")
+		exempt := strings.Fields("Conceal EnterTx Join LeaveTx TablesIn TaskRows LockKeys Retake Fire HoldSession")
 		for method := range reflect.TypeFor[store.Store]().Methods() {
 			name := method.Name
 			args, ok := values[name]

@@ -69,7 +69,7 @@ func ExampleStore_Fire() {
 
 // An order that is withdrawn needs no receipt. The receipt is cancelled if the order is
 // deleted, and only then.
-func ExampleStore_WithTx() {
+func ExampleStore_cancel() {
 	ctx := context.Background()
 	st := openShop(ctx)
 	defer st.Close()
@@ -86,7 +86,7 @@ func ExampleStore_WithTx() {
 	if _, err := tx.ExecContext(ctx, `DELETE FROM orders WHERE id = 7`); err != nil {
 		log.Fatal(err)
 	}
-	cancelled, busy, err := st.WithTx(tx).Cancel(ctx, store.Filter{Events: []int64{event}})
+	cancelled, busy, err := st.Cancel(waybill.WithTx(ctx, waybill.FromSQL(tx)), store.Filter{Events: []int64{event}})
 	if err != nil {
 		log.Fatal(err)
 	}

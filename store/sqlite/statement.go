@@ -44,6 +44,11 @@ func write[T any](ctx context.Context, d *database, what string, f func(*step) (
 func (d *database) step(ctx context.Context, f func(*step) error) error {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
+	ctx, leave, err := d.takeTurn(ctx)
+	defer leave()
+	if err != nil {
+		return err
+	}
 	return d.inTx(ctx, ctx, func(tx *sql.Tx) error {
 		return f(&step{Tx: tx, ctx: ctx, db: d, now: d.now()})
 	})
@@ -150,6 +155,11 @@ func (d *database) read(ctx context.Context, statement sqldb.Statement) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
+	ctx, leave, err := d.takeTurn(ctx)
+	defer leave()
+	if err != nil {
+		return err
+	}
 	from, err := d.reader()
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"time"
 
@@ -23,6 +24,7 @@ type StoreOptions struct {
 	Keep           time.Duration
 	Logger         *slog.Logger
 	AllowReadOnly  bool
+	SQL            *sql.DB // only for PostgreSQL
 }
 
 // database has what the commands do with one kind of store.

@@ -14,7 +14,7 @@ import (
 func (o StoreOptions) postgres() postgres.Options {
 	return postgres.Options{
 		Namespace: o.Namespace, PollOnly: o.PollOnly, NotifyInterval: o.NotifyInterval, Keep: o.Keep, Logger: o.Logger,
-		AllowReadOnly: o.AllowReadOnly,
+		AllowReadOnly: o.AllowReadOnly, SQL: o.SQL,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/ambient/txchain"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/flow"
@@ -63,7 +64,7 @@ func (g *Guard) wasResumed(ctx context.Context, kind store.WorkKind, since time.
 // pause never shortens an operator's pause.
 func (g *Guard) pause(ctx context.Context, lane string, kind store.WorkKind, p flow.Pause) error {
 	if kind.TaskType == "" {
-		_, err := g.store.Pause(ctx, store.PauseRequest{
+		_, err := g.store.Pause(txchain.Leave(ctx), store.PauseRequest{
 			Lane: lane, Receiver: kind.Receiver, For: p.Until.Sub(p.Since), By: p.By, Reason: p.Reason, Cause: p.Cause,
 		})
 		return err
@@ -142,7 +143,7 @@ func (g *Guard) held(ctx context.Context, lanes []string) (held []store.WorkKind
 
 func (g *Guard) resume(ctx context.Context, kind store.WorkKind) error {
 	if kind.TaskType == "" {
-		_, err := g.store.Resume(ctx, g.store.Info().Registry.Receiver(kind.Receiver).Lane, kind.Receiver)
+		_, err := g.store.Resume(txchain.Leave(ctx), g.store.Info().Registry.Receiver(kind.Receiver).Lane, kind.Receiver)
 		return err
 	}
 	setting := flow.Setting{Receiver: kind.Receiver, Scope: flow.OneKey, Target: kind.TaskType, Resume: true}

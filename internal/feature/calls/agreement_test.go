@@ -80,7 +80,7 @@ func writesUpTo(bad string, stop bool) answer {
 				break
 			}
 		}
-		return waybill.Except(failed)
+		return waybill.Except(ctx, failed)
 	}
 }
 
@@ -303,7 +303,7 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 			b, reg := &testBundle{t: t}, waybill.NewRegistry()
 			var stored ledger
 			waybill.Declare[change](reg, "change")
-			waybill.OnMany(reg, "index", func(_ context.Context, all []change) error {
+			waybill.OnMany(reg, "index", func(ctx context.Context, all []change) error {
 				names := ""
 				for _, one := range all {
 					names += one.Name
@@ -317,7 +317,7 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 						break
 					}
 				}
-				return waybill.Except(failed)
+				return waybill.Except(ctx, failed)
 			}, waybill.Options{MaxAttempts: 1, Flow: c.flow, Backoff: waybill.Backoff{Base: 200 * time.Millisecond}})
 			b.store = stores.SQLite(t).Open(reg)
 			b.fire("abcde")

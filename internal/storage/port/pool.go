@@ -3,6 +3,8 @@ package port
 import (
 	"context"
 	"strings"
+
+	"github.com/waybill-go/waybill"
 )
 
 // Pool is a pool of connections of any driver. Two values are equal if they stand for the same pool.
@@ -11,22 +13,32 @@ type Pool interface {
 	Engine() string
 	// Locate asks the server where the pool's connections lead.
 	Locate(ctx context.Context) (Place, error)
+	// LocateIn asks in a transaction instead, which can be from any pool.
+	LocateIn(ctx context.Context, tx waybill.Tx) (Place, error)
+	// Origin returns the driver's own pool.
+	Origin() any
 }
 
 // Place has what decides which table a name in a statement refers to.
 type Place struct {
-	Database   string
+	Engine     string
+	Database   string // in SQLite, the file
 	Server     string // identifies the running server, whatever address or pooler leads to it
 	SearchPath string // only in PostgreSQL; each schema is followed by a comma
 	// Settings are the custom ones, such as a tenant for row-level security. They are nil if they are unknown.
 	Settings map[string]string
 }
 
+// HasNameOf reports whether two databases have the same engine and name. They can still be on different servers.
+func (p Place) HasNameOf(other Place) bool {
+	return p.Engine == other.Engine && p.Database == other.Database
+}
+
 // Difference says why a statement for p could do something else in a transaction at the store's place, or returns "".
 // The store's search_path may be longer, because further schemas at its end don't hide any table.
 func (p Place) Difference(store Place) string {
 	switch {
-	case p.Database != store.Database || p.Server != store.Server:
+	case !p.HasNameOf(store) || p.Server != store.Server:
 		return "are connected to different servers"
 	case !strings.HasPrefix(store.SearchPath, p.SearchPath):
 		return "have the search_paths {" + strings.TrimSuffix(store.SearchPath, ",") + "} and {" +

@@ -31,7 +31,7 @@ func addAlbum(ctx context.Context, st *postgres.Store, tx pgx.Tx, album int64, p
 	for _, photo := range photos {
 		events = append(events, PhotoAdded{Album: album, Photo: photo})
 	}
-	members, err := st.WithTx(tx).FireAll(ctx, events...)
+	members, err := st.FireAll(waybill.WithTx(ctx, tx), events...)
 	if err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func schedulingExample(ctx context.Context, pool *pgxpool.Pool) error {
 	// Later, in the transaction of the payment:
 	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
 		reminder := store.Filter{Events: []int64{event}, Receiver: "mail.reminder"}
-		_, _, err := ops.Cancel(ctx, st.WithTx(tx), reminder, ops.Action{By: "shop", Reason: "paid"})
+		_, _, err := ops.Cancel(waybill.WithTx(ctx, tx), st, reminder, ops.Action{By: "shop", Reason: "paid"})
 		return err
 	})
 }

@@ -4,10 +4,12 @@ package manual_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
@@ -29,7 +31,7 @@ func declareReadings(reg *waybill.Registry, pool *pgxpool.Pool) {
 	waybill.OnMany(reg, "readings.save", func(ctx context.Context, readings []Reading) error {
 		deliveries := waybill.DeliveriesFrom(ctx)
 		failed := map[int]error{}
-		err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
 			for i, r := range readings {
 				// This is a savepoint, so a row that PostgreSQL refuses doesn't abort the transaction.
 				failed[i] = pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error {
@@ -38,16 +40,13 @@ func declareReadings(reg *waybill.Registry, pool *pgxpool.Pool) {
 					return err
 				})
 			}
-			return nil // returning Except here would roll back the good rows
+			return waybill.Except(ctx, failed)
 		})
-		if err != nil {
-			return err // the commit has failed, so none of the events has succeeded
-		}
-		return waybill.Except(failed)
 	})
 }
 
-// The table refuses two of the readings, one for its value and one for its sensor. Neither may count as a success.
+// The table refuses two of the readings, one for its value and one for its sensor. Neither may count as a success, and
+// the transaction has to commit the others, although it ends by returning Except.
 func TestCommitBeforeExcept(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "many_system_test.go", "many.md", "## When some of the events fail")
@@ -69,6 +68,22 @@ func TestCommitBeforeExcept(t *testing.T) {
 	err := pool.QueryRow(t.Context(), `SELECT COALESCE(string_agg(sensor, '' ORDER BY sensor), '') FROM reading`).Scan(&stored)
 	if err != nil || stored != "ac" {
 		t.Errorf("the table has %q, %v, want the two successes", stored, err)
+	}
+}
+
+// Except has blamed only the second reading, but then the commit fails. No reading may count as a success without its row.
+func TestACommitThatFailsAfterExceptFailsTheCall(t *testing.T) {
+	t.Parallel()
+	pool := services.Pool(t, services.Postgres(t))
+	_, err := pool.Exec(t.Context(), `CREATE TABLE sensor (name text PRIMARY KEY);
+		CREATE TABLE reading (id uuid PRIMARY KEY, sensor text REFERENCES sensor INITIALLY DEFERRED, value float8 CHECK (value >= 0))`)
+	noError(t, err)
+	reg := waybill.NewRegistry()
+	declareReadings(reg, pool)
+	for i, err := range waybilltest.RunMany(t, reg, "readings.save", Reading{"unknown", 1}, Reading{"unknown", -1}) {
+		if refusal, ok := errors.AsType[*pgconn.PgError](err); !ok || refusal.ConstraintName != "reading_sensor_fkey" {
+			t.Errorf("reading %d has the error %v, want that of the commit", i, err)
+		}
 	}
 }
 

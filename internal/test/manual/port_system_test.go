@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -37,16 +36,6 @@ func serveTasks(ctx context.Context, outbox *waybillasynq.Outbox, server *asynq.
 	<-ctx.Done()
 	server.Shutdown()
 	return <-stopped // by now, the outcome of every finished task is recorded
-}
-
-func markPaid(ctx context.Context, pool *pgxpool.Pool, outbox *waybillasynq.Outbox, id int64, task *asynq.Task) error {
-	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, "UPDATE orders SET paid = true WHERE id = $1", id); err != nil {
-			return err
-		}
-		_, err := outbox.Enqueue(ctx, tx, task)
-		return err
-	})
 }
 
 func openStore(ctx context.Context, driver, address string, reg *waybill.Registry) (store.Store, error) {
@@ -83,12 +72,9 @@ func noError(t *testing.T, err error) {
 func TestEnqueueAndShutDown(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "port_system_test.go", "from-asynq.md", "## Shut down cleanly")
-	checkExample(t, "port_system_test.go", "from-asynq.md", "### If there is no transaction yet")
 	pool, err := pgxpool.New(t.Context(), services.Migrated(t))
 	noError(t, err)
 	defer pool.Close()
-	_, err = pool.Exec(t.Context(), "CREATE TABLE orders AS SELECT 1 AS id, false AS paid")
-	noError(t, err)
 	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry())
 	noError(t, err)
 	redis, err := asynq.ParseRedisURI(services.OwnRedis(t).URL)
@@ -96,18 +82,8 @@ func TestEnqueueAndShutDown(t *testing.T) {
 	config := asynq.Config{LogLevel: asynq.FatalLevel, ShutdownTimeout: time.Minute}
 	outbox, err := waybillasynq.NewOutbox(st, redis, config)
 	noError(t, err)
-
-	for _, c := range []struct {
-		queue string
-		paid  bool
-	}{{"unknown", false}, {"default", true}} {
-		err := markPaid(t.Context(), pool, outbox, 1, asynq.NewTask("paid", nil, asynq.Queue(c.queue)))
-		var paid bool
-		noError(t, pool.QueryRow(t.Context(), "SELECT paid FROM orders").Scan(&paid))
-		if paid != c.paid || (err == nil) != c.paid {
-			t.Fatalf("with the queue %s, paid is %t and the error is %v", c.queue, paid, err)
-		}
-	}
+	_, err = outbox.NoTx().Enqueue(asynq.NewTask("paid", nil))
+	noError(t, err)
 
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
@@ -121,37 +97,6 @@ func TestEnqueueAndShutDown(t *testing.T) {
 	noError(t, err)
 	if len(tasks) != 1 || tasks[0].Status != waybill.Succeeded {
 		t.Errorf("got %+v, want one task that has succeeded", tasks)
-	}
-}
-
-func confirmOrder(ctx context.Context, db *postgres.DB, st *postgres.Store, order OrderPlaced) error {
-	return db.InTx(ctx, func(ctx context.Context) error {
-		if _, err := db.Exec(ctx, "INSERT INTO orders (id) VALUES ($1)", order.ID); err != nil {
-			return err
-		}
-		_, err := st.Fire(ctx, waybill.TxFrom(ctx), order)
-		return err
-	})
-}
-
-func TestTheOrderAndItsEventCommitTogether(t *testing.T) {
-	t.Parallel()
-	checkExample(t, "port_system_test.go", "firing.md", "## Keep the transaction in the context")
-	database := stores.Postgres(t)
-	database.Exec("CREATE TABLE orders (id bigint)")
-	db := postgres.NewDB(database.Pool)
-	declared := waybill.NewRegistry()
-	waybill.Declare[OrderPlaced](declared, "order.placed")
-	undeclared, err := postgres.Open(t.Context(), database.Pool, waybill.NewRegistry())
-	noError(t, err)
-	if confirmOrder(t.Context(), db, undeclared, OrderPlaced{ID: 1}) == nil {
-		t.Fatal("an event that isn't declared was accepted")
-	}
-	noError(t, confirmOrder(t.Context(), db, database.Open(declared).(*postgres.Store), OrderPlaced{ID: 2}))
-	var orders int
-	noError(t, db.QueryRow(t.Context(), "SELECT count(*) FROM orders").Scan(&orders))
-	if events := database.Count("event"); orders != 1 || events != 1 {
-		t.Errorf("got %d orders and %d events, want one of each", orders, events)
 	}
 }
 

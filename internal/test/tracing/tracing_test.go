@@ -137,8 +137,8 @@ func TestTheSpanOfACallHasTheFailuresThatMiddlewareDoesNotSee(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, true)
 		waybill.Declare[int](b.reg, "reading")
-		waybill.OnMany(b.reg, "save", func(context.Context, []int) error {
-			return waybill.Except(map[int]error{1: errors.New("out of range")})
+		waybill.OnMany(b.reg, "save", func(ctx context.Context, _ []int) error {
+			return waybill.Except(ctx, map[int]error{1: errors.New("out of range")})
 		})
 		st := waybilltest.SQLite(t, b.reg)
 		if _, err := st.FireAll(b.request, 1, 2); err != nil {

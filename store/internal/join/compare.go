@@ -24,9 +24,8 @@ type comparison struct {
 
 // locate returns the places of the wrapper's pool and another one. They are only good for comparing with each other.
 func (f *Finder) locate(ctx context.Context, pool port.Pool) (own, other port.Place, err error) {
-	own.Database, other.Database = f.Pool.Engine(), pool.Engine()
-	if own.Database != "" && other.Database != "" && own.Database != other.Database { // no need to wait for a connection
-		return own, other, nil
+	if f.hasOtherEngine(pool) { // no need to wait for a connection
+		return port.Place{Engine: f.Pool.Engine()}, port.Place{Engine: pool.Engine()}, nil
 	}
 	c := f.comparisonWith(pool)
 	select {
@@ -43,6 +42,11 @@ func (f *Finder) locate(ctx context.Context, pool port.Pool) (own, other port.Pl
 		return own, other, fmt.Errorf("%w: no answer within %s: check that both pools, and any pooler, have a free connection",
 			errCompare, waitForPlaces)
 	}
+}
+
+func (f *Finder) hasOtherEngine(pool port.Pool) bool {
+	own, other := f.Pool.Engine(), pool.Engine()
+	return own != "" && other != "" && own != other
 }
 
 var errCompare = errors.New("it is from another pool, and the check whether both use the same database has failed")
@@ -73,7 +77,7 @@ func (f *Finder) compare(pool port.Pool, c *comparison) {
 		c.err = fmt.Errorf("%w: %w", errCompare, err)
 	}
 	// A restart between the two answers makes one server look like two, so ask again before the next refusal.
-	isConclusive := c.own.Difference(c.other) == "" || c.own.Database != c.other.Database
+	isConclusive := c.own.Difference(c.other) == "" || !c.own.HasNameOf(c.other)
 	if err != nil || !isConclusive {
 		f.comparisons.Delete(pool)
 	}

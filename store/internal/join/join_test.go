@@ -71,10 +71,19 @@ func TestANestedInTxCanContainOneWithTheOuterContext(t *testing.T) {
 		b := newTenant()
 		noError(t, b.inTx(t.Context(), func(outer context.Context) error {
 			withOuter := func(context.Context) error { return b.inTx(outer, b.book) }
-			expectRefused(t, b.inTx(outer, thenFail(b.book, withOuter)))
 			return b.inTx(outer, withOuter)
 		}))
 		b.expectBookings(1)
+
+		// That looks like the write of another goroutine, which a failure must not undo in silence.
+		err := b.inTx(t.Context(), func(outer context.Context) error {
+			withOuter := func(context.Context) error { return b.book(outer) }
+			expectError(t, "the outer context", b.inTx(outer, thenFail(withOuter)))
+			return nil
+		})
+		if b.expectBookings(1); err == nil {
+			t.Error("the outer transaction has committed")
+		}
 	})
 }
 
@@ -144,8 +153,8 @@ func TestAReceiversWriteHappensOnce(t *testing.T) {
 	eachWrapper(t, func(t *testing.T, newTenant func() *testBundle) {
 		b := newTenant()
 		b.deliverAfterARetry(func(ctx context.Context, tx waybill.Tx) error {
-			if waybill.TxFrom(ctx) != nil {
-				t.Error("TxFrom finds the receiver's transaction, which would change what TxOptional does")
+			if waybill.TxFrom(ctx) != tx {
+				t.Error("TxFrom doesn't return the receiver's transaction")
 			}
 			noError(t, b.book(ctx))
 			noError(t, b.book(waybill.WithTx(ctx, tx)))
@@ -209,7 +218,11 @@ func TestASecondPoolOnTheSameDatabase(t *testing.T) {
 			return errors.Join(second.book(ctx), second.book(waybill.WithTx(ctx, tx)))
 		})
 		b.expectBookings(2)
-		expectRefused(b.t, b.inTx(b.t.Context(), thenFail(second.book))) // it could be another tenant's pool
+		expectError(b.t, "use one pool for both", b.inTx(b.t.Context(), second.book))
+		b.expectBookings(2)
+		expectRefused(b.t, b.inTx(b.t.Context(), func(ctx context.Context) error {
+			return thenFail(second.book)(waybill.WithTx(ctx, nil))
+		}))
 		b.expectBookings(3)
 	}
 	bubble.Run(t, "pgx", func(t *testing.T) {

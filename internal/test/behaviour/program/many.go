@@ -30,8 +30,16 @@ func onMany(reg *waybill.Registry, name string, options waybill.Options, o behav
 			first = cmp.Or(first, failed[i])
 		}
 		if o.Except {
-			return waybill.Except(failed)
+			return except(ctx, failed)
 		}
 		return first
 	}, options)
+}
+
+// except compiles with both releases, because only the newer one takes a context.
+func except(ctx context.Context, failed map[int]error) error {
+	if older, isOlder := any(waybill.Except).(func(map[int]error) error); isOlder {
+		return older(failed)
+	}
+	return any(waybill.Except).(func(context.Context, map[int]error) error)(ctx, failed)
 }

@@ -1,0 +1,125 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/panics"
+	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/internal/join"
+)
+
+func (o *operations) EnterTx(ctx context.Context, tx waybill.Tx) (context.Context, waybill.Tx, func(), error) {
+	return o.home.EnterTx(ctx, tx)
+}
+
+func (o *operations) LeaveTx(ctx context.Context) (context.Context, error) {
+	return join.LeaveTx(ctx, o)
+}
+
+func (o *operations) Join(ctx context.Context) (context.Context, store.Store, func(), error) {
+	return o.home.Join(ctx, o)
+}
+
+func (o *operations) BoundTx() (waybill.Tx, port.Pool) {
+	if o.tx == nil || o.tx.err != nil {
+		return nil, nil
+	}
+	tx := port.TxOf(o.tx.handle)
+	switch {
+	case o.pool == nil: // a store of OpenTx only has its transaction
+		return tx, pgxPool{poolOf(tx)}
+	case o.sqlPool != nil && o.tx.txType == sqlTx && !o.tx.callers:
+		return tx, join.SQLPool{DB: o.sqlPool}
+	}
+	return tx, pgxPool{o.pool}
+}
+
+// compare is join.Home.Compare. It only needs a connection if the place isn't the one that the store saw last.
+func (o *operations) compare(ctx context.Context, other port.Place) (join.Verdict, error) {
+	own := o.place.Load()
+	if own == nil || (own.HasNameOf(other) && own.Server != other.Server) {
+		found, err := findOne(ctx, o, "ask the store's own connection", scanPlace, join.PostgresPlaceSQL)
+		if err != nil {
+			return 0, err
+		}
+		own = &found
+		o.place.Store(own)
+	}
+	switch {
+	case !own.HasNameOf(other):
+		return join.OtherDatabase, nil
+	case own.Server != other.Server:
+		return join.OtherServer, nil
+	}
+	return join.Here, nil
+}
+
+func scanPlace(r scan.Row, place *port.Place) error {
+	place.Engine = join.Postgres
+	return r.Scan(&place.Database, &place.Server, &place.SearchPath)
+}
+
+// checkSQLPool returns an error unless a receiver's transaction from Options.SQL can record its success.
+func (o *operations) checkSQLPool(ctx context.Context) error {
+	if o.sqlPool == nil || o.sqlPoolIsHere.Load() {
+		return nil
+	}
+	var verdict join.Verdict
+	err := o.within(ctx, func(ctx context.Context) error {
+		place, err := join.SQLPool{DB: o.sqlPool}.Locate(ctx)
+		if err == nil {
+			verdict, err = o.compare(ctx, place)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("check the pool in the option SQL: %w", err)
+	case verdict != join.Here:
+		return errors.New("the pool in the option SQL is on another database or server than the store: give both the same URL")
+	}
+	o.sqlPoolIsHere.Store(true)
+	return nil
+}
+
+// originOf is join.Home.OriginOfPgx.
+func originOf(tx waybill.Tx) (origin any) {
+	defer panics.Catch(new(error)) // a program's own type need not implement Conn
+	inner, _ := join.Handle(tx).(waybill.Tx)
+	if pool := poolOf(inner); pool != nil {
+		return pool
+	}
+	if handle, isPgx := tx.(pgx.Tx); isPgx && handle.Conn() != nil {
+		return handle.Conn()
+	}
+	return nil
+}
+
+func (p pgxPool) LocateIn(ctx context.Context, tx waybill.Tx) (port.Place, error) {
+	session, handle, err := sessionOf(tx)
+	if err != nil {
+		return port.Place{}, err
+	}
+	if _, isSQL := handle.(*sql.Tx); isSQL { // it can be of another engine
+		return join.SQLPool{}.LocateIn(ctx, tx)
+	}
+	if checked, isChecked := session.(checkedSession); isChecked { // the question only reads
+		session = checked.session
+	}
+	var found []port.Place
+	if err := session.send(ctx, []statement{query(&found, scanPlace, join.PostgresPlaceSQL)}); err != nil {
+		return port.Place{}, err
+	}
+	if poolOf(tx) == p.pool {
+		found[0].Settings = p.customSettings()
+	}
+	return found[0], nil
+}
