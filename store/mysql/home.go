@@ -15,7 +15,9 @@ func (d *database) EnterTx(ctx context.Context, tx waybill.Tx) (context.Context,
 	return d.home.EnterTx(ctx, tx)
 }
 
-func (d *database) LeaveTx(ctx context.Context) (context.Context, error) { return join.LeaveTx(ctx, d) }
+func (d *database) LeaveTx(ctx context.Context) (context.Context, error) {
+	return join.LeaveTx(ctx, d, nil)
+}
 
 func (d *database) Join(ctx context.Context) (context.Context, store.Store, func(), error) {
 	return d.home.Join(ctx, d)

@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 
@@ -21,7 +20,11 @@ func (o *operations) EnterTx(ctx context.Context, tx waybill.Tx) (context.Contex
 }
 
 func (o *operations) LeaveTx(ctx context.Context) (context.Context, error) {
-	return join.LeaveTx(ctx, o)
+	var ofTest waybill.Tx
+	if o.pool == nil && !o.tx.nested {
+		ofTest, _ = o.BoundTx()
+	}
+	return join.LeaveTx(ctx, o, ofTest)
 }
 
 func (o *operations) Join(ctx context.Context) (context.Context, store.Store, func(), error) {
@@ -98,17 +101,19 @@ func originOf(tx waybill.Tx) (origin any) {
 		return pool
 	}
 	if handle, isPgx := tx.(pgx.Tx); isPgx && handle.Conn() != nil {
-		return handle.Conn()
+		// A program can connect for each request. A dialer can ignore the host, and a proxy can route by it.
+		config, peer := handle.Conn().Config(), handle.Conn().PgConn().Conn().RemoteAddr()
+		return fmt.Sprint(peer, config.Port, []string{config.Host, config.Database, config.User, config.RuntimeParams["options"]})
 	}
 	return nil
 }
 
 func (p pgxPool) LocateIn(ctx context.Context, tx waybill.Tx) (port.Place, error) {
-	session, handle, err := sessionOf(tx)
+	session, _, err := sessionOf(tx)
 	if err != nil {
 		return port.Place{}, err
 	}
-	if _, isSQL := handle.(*sql.Tx); isSQL { // it can be of another engine
+	if _, isOtherDriver := session.(sqlSession); isOtherDriver { // it can be of another engine
 		return join.SQLPool{}.LocateIn(ctx, tx)
 	}
 	if checked, isChecked := session.(checkedSession); isChecked { // the question only reads

@@ -41,7 +41,15 @@ func (l *Link) seize(isSavepoint bool) *seizure {
 	}
 	switch isOpen := t.hasOpenRows(wait); {
 	case isOpen && t.rows.Abort != nil:
-		t.rows.Abort()
+		aborted := make(chan struct{})
+		go func(abort func()) {
+			defer close(aborted)
+			abort()
+		}(t.rows.Abort)
+		select {
+		case <-aborted:
+		case <-wait.Done(): // the source of a CopyFrom can block for ever
+		}
 		fallthrough
 	case isOpen && isSavepoint:
 		s.err = errRowsOpen

@@ -14,8 +14,9 @@ import (
 )
 
 // A transaction has one connection, and the drivers panic or mix up their answers if two goroutines use it at once. So
-// Waybill's calls take turns. A turn lasts for one call, and never while the program has control, because a goroutine
-// would then wait for itself. Where only such a wait would help, as for open rows, the result is an error.
+// Waybill's calls take turns. A turn lasts for one call, and ends before the program gets control, because a goroutine
+// would otherwise wait for itself. Where only such a wait would help, as for open rows, the result is an error. Targets
+// functions are the exception: they run in the middle of Fire, so their context shares its turn.
 
 // Turn is the right to use one transaction.
 type Turn struct {
@@ -77,6 +78,9 @@ func (h *holding) leave() {
 // Nothing is the function leave of a call that has no turn to give back.
 func Nothing() {}
 
+// longestWait is for a context without a deadline. It is long, because the call before may be a slow query.
+const longestWait = 5 * time.Minute
+
 // await waits for the turn until wait ends. leave is never nil.
 func (t *Turn) await(ctx, wait context.Context) (_ context.Context, leave func(), err error) {
 	if h := t.holder.Load(); h != nil && ctx.Value(t) == h {
@@ -85,6 +89,8 @@ func (t *Turn) await(ctx, wait context.Context) (_ context.Context, leave func()
 	select {
 	case t.taken <- struct{}{}:
 	default: // a free turn is also for a context that has ended
+		wait, cancel := context.WithTimeout(wait, longestWait)
+		defer cancel()
 		select {
 		case t.taken <- struct{}{}:
 		case <-wait.Done():
@@ -131,7 +137,7 @@ type Rows struct {
 	IsOpen func() bool
 	// IsOneRow makes other calls wait, because the program reads a single row at once.
 	IsOneRow bool
-	// Abort closes the result from any goroutine. It is nil if the driver does that at the end of the transaction.
+	// Abort closes the result from any goroutine, after any read that is under way. It is nil if the driver does that at the end of the transaction.
 	Abort func()
 }
 

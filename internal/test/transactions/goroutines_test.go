@@ -2,6 +2,7 @@ package transactions_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	hibiken "github.com/hibiken/asynq"
+	"github.com/jackc/pgx/v5"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
@@ -225,30 +227,104 @@ func TestOpenRowsAreAnErrorForOtherCalls(t *testing.T) {
 	})
 }
 
-// Waybill can't make these statements wait for a turn. Some of them fail then, but nothing may panic or be lost.
+// database/sql allows statements without rows from several goroutines, so Fire must not get in their way.
 func TestGoroutinesThatUseABareSQLTx(t *testing.T) {
 	eachDriver(t, func(t *testing.T, driver string) {
 		if driver == "pgx" { // it isn't safe for concurrent use even without Waybill
 			return
 		}
 		s, committed := newShop(t, driver), 0
-		for range 15 {
+		insert := map[bool]string{true: `INSERT INTO orders VALUES (?)`, false: `INSERT INTO orders VALUES ($1)`}[driver == "mysql"]
+		for round := range 30 {
 			tx, err := s.pool.Begin()
 			s.must(err)
-			err = inFour(func(int) error {
-				if _, err := tx.Exec(`INSERT INTO orders VALUES (1)`); err != nil {
-					return err
+			err = inFour(func(i int) (err error) {
+				if round%2 == 0 {
+					_, err = tx.ExecContext(t.Context(), insert, i)
+				} else {
+					_, err = tx.Exec(`INSERT INTO orders VALUES (1)`) // lib/pq sends this in another way
 				}
-				return errOf(s.store.Fire(t.Context(), waybill.FromSQL(tx), placed{}))
+				return errors.Join(err, errOf(s.store.Fire(t.Context(), waybill.FromSQL(tx), placed{})))
 			})
 			if err == nil && tx.Commit() == nil {
 				committed += 4
+			} else if driver == "stdlib" || driver == "sqlite" { // the others return an error while Fire reads
+				t.Error(err)
 			}
 			_ = tx.Rollback()
 		}
-		t.Logf("%d of 60 have committed", committed)
 		if orders, events := s.orders(), s.database.Count("event"); orders != committed || events != committed {
 			t.Errorf("%d orders and %d events, want %d", orders, events, committed)
 		}
+	})
+}
+
+func TestAStatementFromInsideATransactionTakesTurns(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver == "pgx" {
+			return
+		}
+		s := newShop(t, driver)
+		for range 10 {
+			s.must(s.inTx(t.Context(), func(ctx context.Context) error {
+				count, err := s.sql.PrepareContext(ctx, `SELECT count(*) FROM orders`)
+				s.must(err)
+				defer count.Close()
+				return inFour(func(int) error { return errors.Join(count.QueryRow().Scan(new(int)), s.fireAll(ctx)) })
+			}))
+		}
+		err := s.inTx(t.Context(), func(outer context.Context) error {
+			_ = s.inTx(outer, thenFail(func(ctx context.Context) error { // its own statement is no call from outside
+				own, err := s.sql.PrepareContext(ctx, `INSERT INTO orders VALUES (1)`)
+				s.must(err)
+				return errors.Join(errOf(own.Exec()), own.Close())
+			}))
+			insert, err := s.sql.PrepareContext(outer, `INSERT INTO orders VALUES (2)`)
+			s.must(err)
+			_ = s.inTx(outer, thenFail(func(context.Context) error { return errOf(insert.Exec()) }))
+			return nil
+		})
+		if err == nil || s.orders() > 0 {
+			t.Errorf("got %v and %d orders, although a savepoint has undone a write from outside", err, s.orders())
+		}
+	})
+}
+
+func TestAResultWithoutColumnsLeavesTheTransactionFree(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver == "pgx" || driver == "sqlite" { // they only run the statement when its result is read
+			return
+		}
+		s := newShop(t, driver)
+		s.must(s.inTx(context.Background(), func(ctx context.Context) error { // MySQL's driver only allows it without a deadline
+			_, closeRows, err := s.query(ctx, `INSERT INTO orders VALUES (1)`)
+			defer closeRows()
+			return errors.Join(err, s.sql.QueryRowContext(ctx, `INSERT INTO orders VALUES (2)`).Err(), s.inTx(ctx, s.fireAll))
+		}))
+		if n := s.orders(); n != 2 {
+			t.Errorf("%d orders, want 2", n)
+		}
+	})
+}
+
+func TestRowsOfABareTransactionAreNamedAsTheCause(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver == "sqlite" || driver == "mysql" { // one allows them, and the other's driver only reports a bad connection
+			return
+		}
+		s := newShop(t, driver)
+		_ = s.withTx(t.Context(), thenFail(func(ctx context.Context) error {
+			s.must(s.fireAll(ctx))
+			if tx, isPgx := waybill.TxFrom(ctx).(pgx.Tx); isPgx {
+				found, _ := tx.Query(ctx, `SELECT 1 UNION ALL SELECT 2`)
+				defer found.Close()
+			} else {
+				found, err := waybill.TxFrom(ctx).(interface{ SQLConn() any }).SQLConn().(*sql.Tx).Query(`SELECT 1 UNION ALL SELECT 2`)
+				s.must(err)
+				defer found.Close()
+			}
+			s.wantError("close the rows", errOf(s.tasks.EnqueueContext(ctx, s.task())))
+			return nil
+		}))
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/ambient/txchain"
+	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
@@ -28,13 +29,14 @@ type Home struct {
 	Pool port.Pool
 	// Compare says whether a place is the store's. If it is nil, all places are.
 	Compare func(context.Context, port.Place) (Verdict, error)
-	// OriginOfPgx returns the pool of a transaction of pgx, or else its connection. It can be nil, or return nil.
+	// OriginOfPgx returns the pool of a transaction of pgx, or else a string that says where it has connected. It can be nil,
+	// or return nil.
 	OriginOfPgx func(waybill.Tx) any
 	// In returns the store inside a transaction, and Outside is the one on its pool. Both are nil if it has no pool.
 	In      func(waybill.Tx) store.Store
 	Outside store.Store
 
-	verdicts sync.Map // by a weak pointer to the pool or connection
+	verdicts sync.Map // by a weak pointer to the pool, or by such a string
 }
 
 // Verdict is the result of a comparison of two places.
@@ -81,10 +83,12 @@ func (s *Shared) Enter(ctx context.Context) (_ context.Context, leave func(), er
 	return ctx, leave, err
 }
 
-func (s *Shared) check(ctx context.Context) error {
+// check returns a driver's panic as an error, because its callers haven't deferred the end of their turn yet.
+func (s *Shared) check(ctx context.Context) (err error) {
 	if s.turn.Home.Load() == s.home {
 		return nil
 	}
+	defer panics.Catch(&err)
 	origin := s.home.originOf(s.tx)
 	verdict := s.home.recall(origin)
 	if verdict == 0 {
@@ -114,7 +118,7 @@ func (v Verdict) err() error {
 	return nil
 }
 
-// originOf returns a pointer to the pool or connection of a transaction, or nil.
+// originOf returns the pool of a transaction, the result of OriginOfPgx, or nil.
 func (h *Home) originOf(tx waybill.Tx) any {
 	if !isOfSQL(tx) && h.OriginOfPgx != nil {
 		return h.OriginOfPgx(tx)
@@ -141,7 +145,7 @@ func (h *Home) recall(origin any) Verdict {
 	case origin == nil:
 		return 0
 	}
-	known, _ := h.verdicts.Load(weak.Make(addressOf(origin)))
+	known, _ := h.verdicts.Load(keyOf(origin))
 	verdict, _ := known.(Verdict)
 	return verdict
 }
@@ -150,13 +154,20 @@ func (h *Home) remember(origin any, verdict Verdict) {
 	if origin == nil || verdict == OtherServer {
 		return
 	}
-	key := weak.Make(addressOf(origin))
-	if _, isKnown := h.verdicts.Swap(key, verdict); !isKnown {
-		runtime.AddCleanup(addressOf(origin), h.verdicts.Delete, any(key))
+	key := keyOf(origin)
+	_, isKnown := h.verdicts.Swap(key, verdict)
+	if pool, isPool := key.(weak.Pointer[byte]); isPool && !isKnown {
+		runtime.AddCleanup(pool.Value(), h.verdicts.Delete, key)
 	}
+	runtime.KeepAlive(origin)
 }
 
-func addressOf(pointer any) *byte { return (*byte)(reflect.ValueOf(pointer).UnsafePointer()) }
+func keyOf(origin any) any {
+	if value := reflect.ValueOf(origin); value.Kind() == reflect.Pointer {
+		return weak.Make((*byte)(value.UnsafePointer()))
+	}
+	return origin
+}
 
 // EnterTx is described at store.Store.
 func (h *Home) EnterTx(ctx context.Context, given waybill.Tx) (_ context.Context, _ waybill.Tx, leave func(), err error) {
@@ -167,7 +178,7 @@ func (h *Home) EnterTx(ctx context.Context, given waybill.Tx) (_ context.Context
 	var elsewhere error // the program expects its work to depend on that transaction
 	for link := range txchain.Links(ctx) {
 		tx := link.Tx.(waybill.Tx)
-		if link.IsCommitted() { // the work keeps the promise then, even if it commits on its own
+		if link.OfTest || link.IsCommitted() { // after a commit, the work keeps the promise even if it commits on its own
 			continue
 		}
 		if h.recall(h.originOfLink(link)) == OtherDatabase { // it may be busy

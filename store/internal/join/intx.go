@@ -59,12 +59,17 @@ func (f *Finder) nest(ctx context.Context, call Call, outer Tx, run func(context
 	name := fmt.Sprint("SAVEPOINT waybill_nested_", number)
 	link := &txchain.Link{Context: ctx, Tx: call.Tx, Pool: f.Pool}
 	link.Turn.Store(call.Turn)
-	if err := outer.Exec(call.Context, name); err != nil {
-		call.Leave()
+	savepoint, err := func() (*txchain.Savepoint, error) {
+		defer call.Leave()
+		if err := outer.Exec(call.Context, name); err != nil {
+			return nil, err
+		}
+		return txchain.Open(link), nil
+	}()
+	if err != nil {
 		return fmt.Errorf("begin a nested transaction: %w", err)
 	}
-	savepoint, hasReturned := txchain.Open(link), false
-	call.Leave()
+	hasReturned := false
 
 	defer func() { // even after a panic
 		defer func() { link.End(hasReturned && err == nil) }()

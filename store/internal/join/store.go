@@ -103,14 +103,17 @@ func (s Store) forReceiver(ctx context.Context, txType string, f txFunc) error {
 var errOpenTx = errors.New("this call commits on its own, but its context has an open transaction: " +
 	"use that transaction, or pass waybill.WithTx(ctx, nil) if the work should survive a rollback")
 
-// LeaveTx is described at store.Store.
-func LeaveTx(ctx context.Context, st store.Store) (context.Context, error) {
-	if st.InTransaction() {
+// LeaveTx is described at store.Store. ofTest is the transaction of a test whose store has no pool. That store can't leave
+// it, but refuses the same calls as one in production.
+func LeaveTx(ctx context.Context, st store.Store, ofTest waybill.Tx) (context.Context, error) {
+	if st.InTransaction() && ofTest == nil {
 		return ctx, nil
 	}
 	for link := range txchain.Links(ctx) {
-		isOver := link.IsCommitted() || link.IsRolledBack() || (link.Pool == nil && isClosed(link.Tx.(waybill.Tx)))
-		if !isOver {
+		tx := link.Tx.(waybill.Tx)
+		isTests := link.OfTest || (ofTest != nil && link.Pool == nil && Handle(tx) == Handle(ofTest))
+		isOver := link.IsCommitted() || link.IsRolledBack() || (link.Pool == nil && isClosed(tx))
+		if !isOver && !isTests {
 			return ctx, errOpenTx
 		}
 	}
