@@ -80,7 +80,7 @@ SYSTEM_PACKAGES = $(call PACKAGES_OF,system,./internal/test/behaviour ./cli ./in
 
 # `make race` looks where goroutines meet: at a short run of CONCURRENT, at backendtest on RabbitMQ, and at the tests
 # that match SOME_TESTS in SOME_PACKAGES, on every database. `make race-all` looks everywhere.
-CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/flow/... ./internal/ambient/... ./internal/storage/owner ./internal/storage/port ./internal/test/failover ./internal/test/tracing ./store/internal/...
+CONCURRENT     = ./backend/... ./relay ./worker/... . ./batch ./internal/engine/... ./internal/feature/... ./internal/flow/... ./internal/ambient/... ./internal/storage/owner ./internal/storage/port ./internal/test/failover ./internal/test/tracing ./internal/test/transactions ./store/internal/...
 SOME_PACKAGES  = ./bridge ./internal/test/queues ./store/mysql ./store/postgres ./store/sqlite ./web ./metrics
 SOME_OF_STORES = TestStore/(Races|Together|Listen|^Transaction)|TestListen|TestWithTx|TestRelaysOfOneLane
 SOME_OF_BRIDGE = TestMainJob|TestRunServes|TestAnotherProcess|TestOneFailure|TestRandomLoads|TestDeferralStops

@@ -132,12 +132,24 @@ func (t *Turn) Enter(ctx context.Context) (_ context.Context, leave func(), err 
 	return ctx, leave, nil
 }
 
+// CleanUp runs a function that frees something early, which the end of the transaction would free too. That changes no
+// data, so it doesn't affect savepoints. It does nothing while rows are open, because it would break them.
+func (t *Turn) CleanUp(ctx context.Context, free func() error) error {
+	_, leave, err := t.await(ctx, context.WithoutCancel(ctx))
+	defer leave()
+	if err != nil || (t.rows.IsOpen != nil && t.rows.IsOpen()) {
+		return err
+	}
+	return free()
+}
+
 // Rows is a result that occupies the connection after its call has returned.
 type Rows struct {
 	IsOpen func() bool
 	// IsOneRow makes other calls wait, because the program reads a single row at once.
 	IsOneRow bool
-	// Abort closes the result from any goroutine, after any read that is under way. It is nil if the driver does that at the end of the transaction.
+	// Abort closes the result from any goroutine, after any read that is under way. It is nil if the driver does that
+	// at the end of the transaction.
 	Abort func()
 }
 

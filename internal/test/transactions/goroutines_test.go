@@ -290,6 +290,39 @@ func TestAStatementFromInsideATransactionTakesTurns(t *testing.T) {
 	})
 }
 
+func TestClosingAStatementIsNoUseOfTheTransaction(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver == "pgx" {
+			return
+		}
+		s := newShop(t, driver)
+		s.must(s.inTx(t.Context(), func(ctx context.Context) error {
+			insert, err := s.sql.PrepareContext(ctx, `INSERT INTO orders VALUES (1)`)
+			s.must(err)
+			_ = s.inTx(ctx, thenFail(func(context.Context) error { return insert.Close() }))
+			return s.fireAll(ctx)
+		}))
+		s.must(s.inTx(t.Context(), func(ctx context.Context) error {
+			list, err := s.sql.PrepareContext(ctx, `SELECT 1 UNION SELECT 2`)
+			s.must(err)
+			defer list.Close()
+			other, err := s.sql.PrepareContext(ctx, `SELECT 3`)
+			s.must(err)
+			rows, err := list.Query()
+			s.must(err)
+			defer rows.Close()
+			began := time.Now()
+			other.Close()
+			if waited := time.Since(began); waited > 0 {
+				t.Errorf("Close waited %s for another statement's rows", waited)
+			}
+			for rows.Next() {
+			}
+			return errors.Join(rows.Err(), s.fireAll(ctx))
+		}))
+	})
+}
+
 func TestAResultWithoutColumnsLeavesTheTransactionFree(t *testing.T) {
 	eachDriver(t, func(t *testing.T, driver string) {
 		if driver == "pgx" || driver == "sqlite" { // they only run the statement when its result is read
