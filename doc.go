@@ -17,7 +17,7 @@
 //
 // Declare your events and receivers once, at startup:
 //
-//	reg := waybill.NewRegistry()
+//	reg := waybill.NewRegistry("shop")
 //	waybill.Declare[OrderPlaced](reg, "order.placed")
 //	waybill.On(reg, "mail.receipt", sendReceipt) // func(ctx, OrderPlaced) error
 //

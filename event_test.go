@@ -47,7 +47,7 @@ func TestDeclareRefusesWrongDeclarations(t *testing.T) {
 		{"envelope", []func(*waybill.Registry){func(reg *waybill.Registry) { waybill.Declare[waybill.Envelope](reg, "a") }}, []string{"it needs no declaration"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			for _, declare := range c.declare {
 				declare(reg)
 			}
@@ -59,7 +59,7 @@ func TestDeclareRefusesWrongDeclarations(t *testing.T) {
 // upgraded declares version 3 of order.placed with an upgrade and one receiver.
 func upgraded(t *testing.T, upgrade func(payload json.RawMessage, from int) (json.RawMessage, error)) *waybill.Registry {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed", waybill.EventOptions{Version: 3, Upgrade: upgrade})
 	waybill.On(reg, "mail", ignore)
 	if err := reg.Err(); err != nil {
@@ -151,20 +151,20 @@ func TestDecodeErrorsNameTheFieldAndTheRemedy(t *testing.T) {
 		`"{\"by\": \"ada\"}"`:                                 {"encoded twice", "JSON.stringify"},
 		`"ada"`:                                               {"order: json: cannot unmarshal string"},
 	} {
-		_, err := waybill.Decode[order](waybill.NewRegistry(), &waybill.Event{Name: "order.placed", Payload: payload(text)})
+		_, err := waybill.Decode[order](waybill.NewRegistry("shop"), &waybill.Event{Name: "order.placed", Payload: payload(text)})
 		for _, part := range want {
 			wantError(t, err, part)
 		}
 	}
 	// Go's version decides which of two mistakes is reported, and the field has to be the one with that mistake.
 	twice := payload(`{"insured": "x", "byCity": {"Ulm": {"at": 17983568}}}`)
-	_, err := waybill.Decode[order](waybill.NewRegistry(), &waybill.Event{Payload: twice})
+	_, err := waybill.Decode[order](waybill.NewRegistry("shop"), &waybill.Event{Payload: twice})
 	if strings.Contains(fmt.Sprint(err), "order.insured") {
 		wantError(t, err, "field insured: ")
 	} else {
 		wantError(t, err, "field byCity.Ulm.at: ")
 	}
-	text, err := waybill.Decode[string](waybill.NewRegistry(), &waybill.Event{Payload: payload(`"{}"`)})
+	text, err := waybill.Decode[string](waybill.NewRegistry("shop"), &waybill.Event{Payload: payload(`"{}"`)})
 	if text != "{}" || err != nil {
 		t.Errorf("a string that holds JSON gave %q, %v", text, err)
 	}
@@ -185,7 +185,7 @@ type parcel struct {
 
 func TestPayloadIsDecodedAsItWasFired(t *testing.T) {
 	t.Parallel()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[parcel](reg, "parcel.sent")
 	fired := parcel{
 		At: noon.Add(789).In(time.FixedZone("", 5*3600+1800)), For: 1234567, Size: [3]int{1, 2, 3}, Label: []byte{0, 0xff, 7},

@@ -14,7 +14,7 @@ import (
 
 func TestReceiverOfSeveralEvents(t *testing.T) {
 	t.Parallel()
-	reg, names := waybill.NewRegistry(), []string{"user.deleted", "order.*", "order.placed"}
+	reg, names := waybill.NewRegistry("shop"), []string{"user.deleted", "order.*", "order.placed"}
 	reg.Add(waybill.Receiver{Key: "list", Events: names, Run: ignoreAny})
 	reg.Add(waybill.Receiver{Key: "both", Event: names[0], Events: names[1:], Run: ignoreAny})
 	wantError(t, reg.Err())

@@ -26,7 +26,7 @@ func TestFailureEventsThatAreRefused(t *testing.T) {
 		"a too long name":  {"a x " + strings.Repeat("n", 256), "the limit is 255"},
 		"a name with \x01": {"a x a\x01", "control characters"},
 	} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		for line := range strings.SplitSeq(c.declared, ";") {
 			words := strings.Fields(line)
 			if words[0] == "rename" {

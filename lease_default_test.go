@@ -12,7 +12,7 @@ import (
 func TestDefaultLeaseOnlyReplacesTheBuiltInLease(t *testing.T) {
 	const short, builtIn = 80 * time.Second, 5 * time.Minute
 	for _, isSetFirst := range []bool{true, false} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		if isSetFirst {
 			reg.SetDefaultLease(short)
 		}
@@ -36,7 +36,7 @@ func TestDefaultLeaseOnlyReplacesTheBuiltInLease(t *testing.T) {
 }
 
 func TestDefaultLeaseWithoutAUnitIsRefused(t *testing.T) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.SetDefaultLease(80)
 	if err := reg.Err(); err == nil || !strings.Contains(err.Error(), "80ns is too short") {
 		t.Errorf("got %v", err)

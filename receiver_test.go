@@ -51,7 +51,7 @@ func TestReceiversAreChecked(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			receiver := waybill.Receiver{Key: "mail", Event: "order.placed", Run: ignoreAny}
 			c.change(&receiver)
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			reg.Add(receiver)
 			if wantError(t, reg.Err(), c.want...); (reg.Receiver(receiver.Key) == nil) != (c.want != nil) {
 				t.Errorf("the registry has receiver %+v", reg.Receiver(receiver.Key))
@@ -131,7 +131,7 @@ func TestTypedReceiversRun(t *testing.T) {
 // TestReceiverAccepts: an event that another release fired must not fail here.
 func TestReceiverAccepts(t *testing.T) {
 	t.Parallel()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed", waybill.EventOptions{Version: 3})
 	waybill.On(reg, "typed", ignore)
 	reg.Add(waybill.Receiver{Key: "all", Event: "*", Run: ignoreAny})
@@ -181,7 +181,7 @@ func TestBackoffDoublesUpToItsMaximum(t *testing.T) {
 func TestSubscribeRefusesEventsThatGetNoPlaceholders(t *testing.T) {
 	t.Parallel()
 	type starred struct{}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	subscribe := waybill.Options{Subscribe: true}
 	waybill.Declare[starred](reg, "a*b")
 	waybill.On(reg, "typed", func(context.Context, starred) error { return nil }, subscribe)

@@ -34,7 +34,7 @@ func TestRegistryRefusesWrongDeclarations(t *testing.T) {
 			reg.AddLane("mail", waybill.LaneOptions{InRelay: true})
 		},
 	} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		declare(reg)
 		wantError(t, reg.Err(), want)
 	}
@@ -58,7 +58,7 @@ func TestLanes(t *testing.T) {
 	if diff := cmp.Diff(want, reg.Lanes()); diff != "" {
 		t.Errorf("lanes (-want +got):\n%s", diff)
 	}
-	if lanes := waybill.NewRegistry().Lanes(); !maps.Equal(lanes, map[string]waybill.LaneOptions{"default": standard}) {
+	if lanes := waybill.NewRegistry("shop").Lanes(); !maps.Equal(lanes, map[string]waybill.LaneOptions{"default": standard}) {
 		t.Errorf("lanes of an empty registry %v, want the default lane", lanes)
 	}
 	for lane, want := range map[string][]string{

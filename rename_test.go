@@ -20,7 +20,7 @@ func TestWrongRenamesAndRetentions(t *testing.T) {
 		"is declared twice":        func(reg *waybill.Registry) { reg.SetRetention("x", time.Hour, waybill.WhenSettled) },
 		"use succeeded or settled": func(reg *waybill.Registry) { waybill.Declare[int](reg, "y", waybill.EventOptions{Delete: "now"}) },
 	} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "new", Event: "x", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		reg.Rename("old", "new")
 		waybill.Declare[string](reg, "x", waybill.EventOptions{Delete: waybill.WhenSucceeded})

@@ -22,7 +22,7 @@ func TestEveryRefusesMistakes(t *testing.T) {
 		`schedule "a": the function is nil`:                  func(reg *waybill.Registry) { waybill.Every[reportDue](reg, "a", "@daily", nil) },
 		`schedule "a": int64 is not a declared event`:        func(reg *waybill.Registry) { waybill.Every(reg, "a", "@daily", time.Time.Unix) },
 	} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[reportDue](reg, "report.due")
 		waybill.Every(reg, "first", "@every 60m", due)
 		declare(reg)
@@ -84,7 +84,7 @@ func TestEveryKeyRefusesMistakes(t *testing.T) {
 		{func(reg *waybill.Registry) { waybill.EveryKey(reg, "plain", event) }, "used twice"},
 		{func(reg *waybill.Registry) { waybill.Every(reg, "keyed", "@daily", plain) }, "used twice"},
 	} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Every(reg, "plain", "@daily", plain)
 		waybill.EveryKey(reg, "keyed", event)
 		if c.declare(reg); reg.Err() == nil || !strings.Contains(reg.Err().Error(), c.want) {

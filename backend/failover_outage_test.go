@@ -87,7 +87,7 @@ func (l *link) Depth(context.Context, string) (backend.Depth, error) {
 func TestOnlyWorkersLoseTheFirstQueue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "r", Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		st, log := memstore.New(t, reg), slog.New(slog.DiscardHandler)
 		first, second := &link{messages: make(chan waybill.Message, 100)}, &link{messages: make(chan waybill.Message, 100)}

@@ -24,7 +24,7 @@ func Example() {
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[PhotoAdded](reg, "photo.added")
 	waybill.Declare[AlbumResized](reg, "album.resized")
 	waybill.On(reg, "photo.resize", func(ctx context.Context, photo PhotoAdded) error {

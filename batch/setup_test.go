@@ -78,7 +78,7 @@ func (b *testBundle) equal(what string, got, want any) {
 
 // events returns a registry without receivers.
 func events() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[photo](reg, "photo")
 	waybill.Declare[album](reg, "album")
 	return reg

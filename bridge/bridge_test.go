@@ -41,7 +41,7 @@ type testBundle struct {
 
 func setup(t *testing.T) *testBundle {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, lane := range []string{"default", "mail", "here"} {
 		reg.Add(waybill.Receiver{Key: lane, Event: "*", Options: waybill.Options{Lane: lane}, Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	}
@@ -123,7 +123,7 @@ func TestRunsLongerThanTheQueueLease(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		var runs, refused atomic.Int64
 		reg.Add(waybill.Receiver{Key: "report", Event: "*", Options: waybill.Options{Lease: time.Hour}, Run: func(context.Context, *waybill.Delivery) error {
 			runs.Add(1)
@@ -152,7 +152,7 @@ func TestAnotherProcessHelps(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := setup(t)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		var started atomic.Int64
 		reg.Add(waybill.Receiver{Key: "report", Event: "*", Options: waybill.Options{Lease: 2 * time.Hour}, Run: func(ctx context.Context, _ *waybill.Delivery) error {
 			run := time.Millisecond

@@ -18,7 +18,7 @@ func ExampleRun() {
 	defer stop()
 
 	type OrderPlaced struct{ ID int }
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(_ context.Context, order OrderPlaced) error {
 		defer stop() // only because the example ends here

@@ -36,7 +36,7 @@ type mailer struct {
 }
 
 func newMailer(t *testing.T, db *stores.Database) *mailer {
-	return &mailer{T: t, db: db, reg: waybill.NewRegistry()}
+	return &mailer{T: t, db: db, reg: waybill.NewRegistry("shop")}
 }
 
 func (m *mailer) ok(err error) {
@@ -183,7 +183,7 @@ func TestExpiryCountsFromTheEventOnEveryWayIn(t *testing.T) {
 		m.run(local.New(), 10)()
 
 		m.fire(1, mail("code", ""))
-		_, err := db.Open(waybill.NewRegistry()).FireAll(t.Context(), mail("code", ""))
+		_, err := db.Open(waybill.NewRegistry("shop")).FireAll(t.Context(), mail("code", ""))
 		m.ok(err)
 		db.Exec(`INSERT INTO #incoming (name, payload, inserted_at) VALUES ('code', '""', ` + db.Time(time.Now()) + `)`)
 		time.Sleep(70 * time.Second)

@@ -31,7 +31,7 @@ type replica struct {
 func startReplica(t *testing.T, url string, receiver waybill.Receiver) *replica {
 	t.Helper()
 	receiver.Key, receiver.Event = "report", "*"
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(receiver)
 	r, log := &replica{pool: services.Pool(t, url)}, slog.New(slog.DiscardHandler)
 	var err error

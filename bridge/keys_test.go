@@ -83,7 +83,7 @@ func onQueues(t *testing.T, f waybill.Flow, beside bool, test func(*tenants)) {
 
 // start declares the receiver "plain" in plainLane, unless that is empty.
 func (b *tenants) start(f waybill.Flow, plainLane string) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[call](reg, "call")
 	waybill.Declare[plainCall](reg, "plain")
 	f.Key = waybill.KeyOf(func(c call) string { return c.Key })

@@ -88,7 +88,7 @@ type sharingProgram struct {
 
 // share starts processes whose workers serve all the lanes.
 func share(t *testing.T, processes, slots int, lanes ...*sharingLane) sharingProgram {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for i, l := range lanes {
 		l.name = fmt.Sprintf("lane%d-%s", i, l.fetches)
 		reg.AddLane(l.name, waybill.LaneOptions{InRelay: strings.HasPrefix(l.fetches, inMemory)})

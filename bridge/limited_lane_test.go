@@ -48,7 +48,7 @@ func slotsBesideALimit(t *testing.T, db *stores.Database, queue string) (used fl
 		clock.Sleep(ctx, time.Duration(300+rand.New(rand.NewPCG(uint64(d.ID), 0)).IntN(400))*time.Millisecond)
 		return nil
 	}
-	reg, eight := waybill.NewRegistry(), &waybill.Flow{Limit: waybill.Limit{Concurrency: 8}}
+	reg, eight := waybill.NewRegistry("shop"), &waybill.Flow{Limit: waybill.Limit{Concurrency: 8}}
 	reg.Add(waybill.Receiver{Key: "bulk", Event: "job", Run: work})
 	reg.Add(waybill.Receiver{Key: "crm", Event: "job", Run: work, Options: waybill.Options{Lane: "crm", Flow: eight}})
 	ctx, stop := context.WithCancel(t.Context())
@@ -101,7 +101,7 @@ func TestABacklogBehindALimitLetsItsLaneThroughWithoutAQueue(t *testing.T) {
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			var mailed atomic.Int64
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[export](reg, "export")
 			waybill.Declare[mail](reg, "mail")
 			waybill.On(reg, "exports", func(ctx context.Context, _ export) error {

@@ -22,7 +22,7 @@ func TestOnceLeavesAJobForEachSlotOfALocalWorker(t *testing.T) {
 	for name, receivers := range map[string]string{"one busy receiver": "aaaaaaaaaa", "three": "abcabcabca"} {
 		bubble.Run(t, name, func(t *testing.T) {
 			var ran atomic.Int64
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			for _, name := range []string{"a", "b", "c"} {
 				reg.Add(waybill.Receiver{Key: name, Event: name, Run: func(context.Context, *waybill.Delivery) error {
 					time.Sleep(time.Second / 2)

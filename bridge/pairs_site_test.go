@@ -99,7 +99,7 @@ func (s *site) hasDelivered(fired period) bool {
 }
 
 func (s *site) open(withReceiver bool) *sqlite.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	switch one := func(ctx context.Context, j job) error { return s.receive(ctx, []job{j}) }; {
 	case !withReceiver:

@@ -98,7 +98,7 @@ func (w *world) must(err error) {
 
 // registry gives each receiver an event with its own name.
 func (w *world) registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	keyOf := func(e *waybill.Event) (string, error) {
 		var j job
 		err := json.Unmarshal(e.Payload, &j)

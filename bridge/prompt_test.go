@@ -99,7 +99,7 @@ func (f *promptFleet) registry(worker int) *waybill.Registry {
 		N   int
 		Key string
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for name, lane := range f.laneOf {
 		options := waybill.Options{Lane: lane}
 		if name == "a" && f.hasKeys {

@@ -27,7 +27,7 @@ type runs struct {
 // runTargets runs a receiver with 10 slots. The payload of an event is its target.
 func runTargets(t *testing.T, options waybill.Options, run func(ctx context.Context, target string) error) (*runs, *sqlite.Store) {
 	r := &runs{started: map[string]int{}, running: map[string]int{}, most: map[string]int{}, longestWait: map[string]time.Duration{}}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[string](reg, "hook")
 	targets := func(_ context.Context, target string) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: target}}, nil

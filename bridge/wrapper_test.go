@@ -87,7 +87,7 @@ func TestWrapperThatRenamesQueuesIsNotJudgedByTheOriginalNames(t *testing.T) {
 		"around Failover": func(q queue) queue { return staging{failover(q)} },
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
-			ctx, reg := t.Context(), waybill.NewRegistry()
+			ctx, reg := t.Context(), waybill.NewRegistry("shop")
 			reg.Add(waybill.Receiver{Key: "a", Event: "e", Run: func(context.Context, *waybill.Delivery) error {
 				time.Sleep(5 * time.Second)
 				return nil

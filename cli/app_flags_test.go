@@ -148,7 +148,7 @@ func TestSpellingsInYAML(t *testing.T) {
 	type receiver = *waybill.Receiver
 	field := func(format string, value func(receiver, lane) any) place {
 		return func(text string) (any, error) {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			file := "receivers:\n- key: a\n  event: x\n  exec:\n    command: [sh]\n" + fmt.Sprintf(format, text)
 			if err := declare.Load(reg, b.file("r.yaml", file)); err != nil {
 				return nil, err
@@ -212,7 +212,7 @@ func TestSpellingsInEvents(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		st, id := b.openSQLite(waybill.NewRegistry()), int64(0)
+		st, id := b.openSQLite(waybill.NewRegistry("shop")), int64(0)
 		// fired puts the text into a flag, or into a field of a line.
 		fired := func(name string, value func(*waybill.Event) any) place {
 			return func(text string) (any, error) {
@@ -247,7 +247,7 @@ func TestSpellingsInAPIAndDashboard(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		handler, err := web.New(web.Config{Store: b.openSQLite(waybill.NewRegistry()), Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
+		handler, err := web.New(web.Config{Store: b.openSQLite(waybill.NewRegistry("shop")), Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -302,7 +302,7 @@ func TestPrintedValuesAreRead(t *testing.T) {
 func TestNotifyInterval(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{"2 s": 2 * time.Second, "0": -1, "-1s": 0} {
-		a := newApp("bridge", waybill.NewRegistry())
+		a := newApp("bridge", waybill.NewRegistry("shop"))
 		err := a.root.ParseFlags([]string{"--store=sqlite:a", "--notify-interval=" + text})
 		if options, _ := a.storeOptions(0); options.NotifyInterval != want || (err != nil) != (want == 0) {
 			t.Errorf("%s is %s, %v; want %s", text, options.NotifyInterval, err, want)

@@ -19,7 +19,7 @@ func TestHelpListsEachOwnFlagOnceAndOnlyUsefulGlobalOnes(t *testing.T) {
 		listings := func(help, flag string) int {
 			return len(regexp.MustCompile(`(?m)^(  -\w, |      )--`+flag+`\s`).FindAllString(help, -1))
 		}
-		root := newApp("bridge", waybill.NewRegistry()).root
+		root := newApp("bridge", waybill.NewRegistry("shop")).root
 		for _, cmd := range visibleCommands(root) {
 			printed := help(strings.TrimPrefix(cmd.CommandPath(), "bridge"))
 			cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {

@@ -21,7 +21,7 @@ func setupTasks(t *testing.T, queue, secondID string) *testBundle {
 	b := setup(t, "")
 	b.receivers, b.backend = "", ""
 	key := stored.AsynqOutbox(queue)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil },
 		Targets: func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {
@@ -173,7 +173,7 @@ func TestTextsHideTheKeyOfAQueue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupTasks(t, "bulk", "second")
 		b.succeeds("retry", "1")
-		key, reg := stored.AsynqOutbox("bulk"), waybill.NewRegistry()
+		key, reg := stored.AsynqOutbox("bulk"), waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		st := b.openSQLite(reg)
 		claim := store.ClaimRequest{Relay: "relay", Receivers: []string{key}, Limit: 1, Lease: time.Hour}

@@ -30,7 +30,7 @@ func TestOwnCommandWinsOverEachBuiltInOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
 		names := []string{"help", "completion", "waybill"}
-		for _, cmd := range newApp("bridge", waybill.NewRegistry()).root.Commands() {
+		for _, cmd := range newApp("bridge", waybill.NewRegistry("shop")).root.Commands() {
 			names = append(append(names, cmd.Name()), cmd.Aliases...)
 		}
 		for _, name := range names {
@@ -60,7 +60,7 @@ func TestAdviceFollowsAReplacedCommand(t *testing.T) {
 				t.Errorf("%s: got %+v, want %q", line, got, want)
 			}
 		}
-		a := newApp("shop", waybill.NewRegistry(), Command{Name: "run"}, Command{Name: "waybill"})
+		a := newApp("shop", waybill.NewRegistry("shop"), Command{Name: "run"}, Command{Name: "waybill"})
 		const want = "shop running && shop waybill-builtin run --lane 'a bridge run'"
 		if got := a.named("bridge running && bridge run --lane 'a bridge run'"); got != want {
 			t.Errorf("got %q, want %q", got, want)

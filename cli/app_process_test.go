@@ -118,7 +118,7 @@ func TestReceiversInGo(t *testing.T) {
 		b.receivers, b.backend = "", "local:"
 		type placed struct{ ID int }
 		b.registry = func() *waybill.Registry {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[placed](reg, "order.placed")
 			waybill.OnTx(reg, "reserve", func(ctx context.Context, tx *sql.Tx, event placed) error {
 				_, err := tx.ExecContext(ctx, "INSERT INTO reservation VALUES (?)", event.ID)

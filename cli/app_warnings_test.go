@@ -38,7 +38,7 @@ func TestVariablesWithoutEffect(t *testing.T) {
 	} {
 		name, variable, _ := strings.Cut(line, " ")
 		var log strings.Builder
-		a := newApp("bridge", waybill.NewRegistry())
+		a := newApp("bridge", waybill.NewRegistry("shop"))
 		a.log = slog.New(slog.NewTextHandler(&log, nil))
 		cmd, _, _ := a.root.Find([]string{name})
 		a.warnOfVariables(cmd, []string{variable + "=secret"})

@@ -18,7 +18,7 @@ func TestCommandsSayWhatHappensToARun(t *testing.T) {
 	for _, worker := range []string{"running", "killed"} {
 		bubble.Run(t, worker, func(t *testing.T) {
 			b, ctx := &changing{testBundle: setup(t, oneReceiver)}, t.Context()
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil },
 				Options: waybill.Options{Lane: "mail", Lease: time.Hour}})
 			st := sqlitetest.File(t, strings.TrimPrefix(b.store, "sqlite:"), reg)

@@ -38,7 +38,7 @@ func TestConfigurationPage(t *testing.T) {
 	if !found {
 		t.Fatalf("the page lacks the lines %q and %q", generatedBegin, generatedEnd)
 	}
-	want := commandReference(newApp("bridge", waybill.NewRegistry()).root)
+	want := commandReference(newApp("bridge", waybill.NewRegistry("shop")).root)
 	if *update {
 		if err := os.WriteFile(configurationPage, []byte(before+generatedBegin+want+generatedEnd+after), 0o644); err != nil {
 			t.Fatal(err)

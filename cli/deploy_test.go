@@ -74,9 +74,9 @@ func TestDeployFiles(t *testing.T) {
 
 func checkCommand(t *testing.T, path string, argv []string) *pflag.FlagSet {
 	t.Helper()
-	a := newApp("bridge", waybill.NewRegistry())
+	a := newApp("bridge", waybill.NewRegistry("shop"))
 	if argv[0] == "worker" {
-		a = newWorker("worker", waybill.NewRegistry())
+		a = newWorker("worker", waybill.NewRegistry("shop"))
 	}
 	cmd, rest, err := a.root.Find(argv[1:])
 	if err == nil {
@@ -110,7 +110,7 @@ func checkGracePeriods(t *testing.T, path, text string, drains []time.Duration) 
 func checkVariables(t *testing.T, path, text string) {
 	t.Helper()
 	known := map[string]bool{}
-	root := newApp("bridge", waybill.NewRegistry()).root
+	root := newApp("bridge", waybill.NewRegistry("shop")).root
 	for _, cmd := range append([]*cobra.Command{root}, root.Commands()...) {
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			for _, name := range flag.Annotations[variables] {
@@ -142,7 +142,7 @@ func checkYAML(t *testing.T, path string, data []byte) {
 		}
 	}
 	if filepath.Base(path) == "receivers.yaml" {
-		if err := declare.Load(waybill.NewRegistry(), path); err != nil {
+		if err := declare.Load(waybill.NewRegistry("shop"), path); err != nil {
 			t.Error(err)
 		}
 	}

@@ -30,7 +30,7 @@ func TestDismissUnmatchedRows(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, "receivers:\n- {key: mail, event: order.placed, exec: ['true']}\n")
-		db := b.openSQLite(waybill.NewRegistry()).DB()
+		db := b.openSQLite(waybill.NewRegistry("shop")).DB()
 		insert := func() {
 			const rows = `INSERT INTO waybill_incoming (name, payload) VALUES ('page.viewed', '{}'), ('order.palced', '{}')`
 			if _, err := db.ExecContext(t.Context(), rows); err != nil {

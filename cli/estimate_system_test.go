@@ -14,7 +14,7 @@ import (
 func TestCommandsMarkEstimates(t *testing.T) {
 	t.Parallel()
 	b := setup(t, oneReceiver)
-	sqlitetest.AddBacklog(t, sqlitetest.File(t, strings.TrimPrefix(b.store, "sqlite:"), waybill.NewRegistry()), "a")
+	sqlitetest.AddBacklog(t, sqlitetest.File(t, strings.TrimPrefix(b.store, "sqlite:"), waybill.NewRegistry("shop")), "a")
 	for command, want := range map[string]string{
 		"status":         `(?s)mail +~10\d,\d{3} +0 +0 +0 .*~ is an estimate`,
 		"status --json":  `"estimated": true`,

@@ -114,7 +114,7 @@ func TestFireFileThatIsCutOff(t *testing.T) {
 		first := lineOfSize(fire.ChunkBytes)
 		path := b.file("events.jsonl", first+strings.Repeat("\n", 1<<17)+placedLine)
 		b.registry = func() *waybill.Registry {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			reg.Add(waybill.Receiver{
 				Key: "cuts", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil },
 				Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {

@@ -52,7 +52,7 @@ func TestFireFileLocksKeysSortedAsText(t *testing.T) {
 	for n := fire.ChunkEvents + 100; n >= 0; n-- {
 		fmt.Fprintf(&lines, `{"name":"order.paid","payload":{"customer":"c%04d"}}`+"\n", n)
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	type paid struct{ Customer string }
 	waybill.Declare[paid](reg, "order.paid")
 	waybill.On(reg, "crm", func(context.Context, paid) error { return nil },

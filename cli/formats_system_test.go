@@ -90,7 +90,7 @@ func (b *testBundle) load(recording string) {
 // reads more about recent work.
 func (b *testBundle) readAllPages() {
 	ctx, quiet := b.t.Context(), slog.New(slog.DiscardHandler)
-	st, closeStore, err := wire.OpenStore(ctx, wire.StoreOptions{URL: b.store, Registry: waybill.NewRegistry(), Logger: quiet})
+	st, closeStore, err := wire.OpenStore(ctx, wire.StoreOptions{URL: b.store, Registry: waybill.NewRegistry("shop"), Logger: quiet})
 	b.noError(err)
 	defer closeStore()
 	events, err := st.Events(ctx, store.EventFilter{Limit: 1})

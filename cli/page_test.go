@@ -56,7 +56,7 @@ func TestStatusOnPages(t *testing.T) {
 		t.Run(test.page, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				if test.page != "quickstart.md" { // a database in memory can't show a kill, which would add a hint
 					reg.SetDefaultLease(80 * time.Second)
 				}
@@ -135,7 +135,7 @@ func checkStatus(t *testing.T, path, status string) {
 func TestCommandsOnPages(t *testing.T) {
 	t.Parallel()
 	for line, page := range commandsOnPages(t) {
-		a := newApp("bridge", waybill.NewRegistry())
+		a := newApp("bridge", waybill.NewRegistry("shop"))
 		var out, stderr output
 		a.root.SetOut(&out)
 		a.root.SetErr(&stderr)

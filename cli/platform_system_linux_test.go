@@ -97,7 +97,7 @@ func (b *testBundle) pids(name string, n int) (pids []int) {
 
 func (b *testBundle) wantDeliveries(status waybill.Status, want int) {
 	b.t.Helper()
-	if n, err := b.openSQLite(waybill.NewRegistry()).Matching(b.t.Context(), store.CountRequest{Filter: store.Filter{Status: status}}); err != nil || n != want {
+	if n, err := b.openSQLite(waybill.NewRegistry("shop")).Matching(b.t.Context(), store.CountRequest{Filter: store.Filter{Status: status}}); err != nil || n != want {
 		b.t.Errorf("%d deliveries are %s, %v; want %d", n, status, err, want)
 	}
 }

@@ -38,7 +38,7 @@ func TestRelayFiresSchedulesBeforeItEnds(t *testing.T) {
 			}
 			shows(`(?m)^report +@every 876000h +- +- +0 +no relay has started it$`, "schedules")
 
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			if err := declare.Load(reg, b.receivers); err != nil {
 				t.Fatal(err)
 			}
@@ -73,7 +73,7 @@ func TestKeysOfASchedule(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, scheduled)
 		const odd = "o'brien\x1b[2J"
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.EveryKey(reg, "scan", func(key string, _ time.Time) (waybill.Event, error) {
 			if key == odd {
 				return waybill.Event{}, errors.New("no plan for " + key)
@@ -118,7 +118,7 @@ func TestKeysOfASchedule(t *testing.T) {
 // setKey gives a key daily times, as another program would.
 func (b *testBundle) setKey(name, key string) {
 	b.t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.EveryKey(reg, name, func(string, time.Time) (waybill.Event, error) { return waybill.Event{}, nil })
 	st := b.openSQLite(reg)
 	if err := st.Transaction(b.t.Context(), "", func(ctx context.Context, tx any, _ store.Store) error {

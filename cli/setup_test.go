@@ -34,7 +34,7 @@ const asProgram = "CLI_TEST_PROGRAM"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
-		os.Exit(Main(waybill.NewRegistry()))
+		os.Exit(Main(waybill.NewRegistry("shop")))
 	}
 	for _, variable := range os.Environ() { // they would configure the commands under test
 		name, _, _ := strings.Cut(variable, "=")
@@ -68,7 +68,7 @@ func setup(t *testing.T, receivers string) *testBundle {
 	var server *miniredis.Miniredis
 	bubble.Outside(t, func() { server = miniredis.RunT(t) })
 	b := &testBundle{
-		t: t, folder: t.TempDir(), backend: "redis://" + server.Addr() + "?read_timeout=10s", registry: waybill.NewRegistry,
+		t: t, folder: t.TempDir(), backend: "redis://" + server.Addr() + "?read_timeout=10s", registry: func() *waybill.Registry { return waybill.NewRegistry("shop") },
 		program: func(reg *waybill.Registry) *app { return newApp("bridge", reg) },
 	}
 	if bubble.Inside(t) { // the client of a redis:// URL would have timeouts on the wall clock
@@ -92,7 +92,7 @@ var migratedFile = sync.OnceValue(func() string {
 	}
 	defer os.RemoveAll(folder)
 	path := filepath.Join(folder, "waybill.db")
-	a := newApp("bridge", waybill.NewRegistry())
+	a := newApp("bridge", waybill.NewRegistry("shop"))
 	a.root.SetOut(io.Discard)
 	args := []string{"migrate", "--store", "sqlite:" + path, "--log-level", "warn"}
 	if status := a.execute(context.Background(), args); status != 0 {

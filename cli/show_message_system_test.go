@@ -32,7 +32,7 @@ func TestFindMessagesByTheIDsThatConsumersSee(t *testing.T) {
 		check(err)
 		queue, err := channel.QueueDeclare("", false, true, true, false, nil)
 		check(err)
-		outbox, err := amqp.NewOutbox(p.db.Open(waybill.NewRegistry()), url, amqp.OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
+		outbox, err := amqp.NewOutbox(p.db.Open(waybill.NewRegistry("shop")), url, amqp.OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
 		check(err)
 		const odd = `a"<ü>\%_`
 		ids := []string{"order-77", "order-77", "Order-77", "order-777", odd, "1", "", ""}

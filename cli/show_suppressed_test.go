@@ -15,7 +15,7 @@ import (
 func TestShowAdvisesNoReplayOfASuppressedEvent(t *testing.T) {
 	t.Parallel()
 	b, event := setup(t, oneReceiver), waybill.Event{Name: "order.placed", Payload: []byte(`{"id":1}`)}
-	st := b.openSQLite(waybill.NewRegistry())
+	st := b.openSQLite(waybill.NewRegistry("shop"))
 	if _, err := st.FireAll(waybill.Suppress(t.Context(), "an import"), event); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestShowAdvisesNoReplayOfASuppressedEvent(t *testing.T) {
 func TestDashboardOffersNoReplayOfASuppressedEvent(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		st, event := db.Open(waybill.NewRegistry()), waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
+		st, event := db.Open(waybill.NewRegistry("shop")), waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
 		site, err := web.New(web.Config{Store: st, Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)

@@ -170,7 +170,7 @@ func TestShowTask(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		st, err := sqlite.Open(t.Context(), strings.TrimPrefix(b.store, "sqlite:"), waybill.NewRegistry())
+		st, err := sqlite.Open(t.Context(), strings.TrimPrefix(b.store, "sqlite:"), waybill.NewRegistry("shop"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -280,7 +280,7 @@ func TestShowEventWithManyDeliveries(t *testing.T) {
 		b := setup(t, "")
 		b.receivers = ""
 		b.registry = func() *waybill.Registry {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			reg.Add(waybill.Receiver{
 				Key: "hooks", Event: "order.placed", Options: waybill.Options{MaxAttempts: 1},
 				Targets: func(context.Context, *waybill.Event) (targets []waybill.Target, _ error) {

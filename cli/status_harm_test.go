@@ -32,7 +32,7 @@ type partnerShop struct {
 func newPartnerShop(t *testing.T, partnerLane string, partner func(context.Context) error) *partnerShop {
 	s := &partnerShop{testBundle: setup(t, "")}
 	s.receivers, s.backend = "", ""
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: "partner", Event: "order", Options: waybill.Options{Lane: partnerLane, Timeout: 30 * time.Second},
 		Run: func(ctx context.Context, _ *waybill.Delivery) error { return partner(ctx) },

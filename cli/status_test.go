@@ -88,7 +88,7 @@ mail.receipt  -       5,170          2        0         0       0       -       
 1 relay, 1 worker, 2 different sets of receivers · 20 slots, 1 busy · 1 queue, 7 messages waiting · database 18 MB, growing by 2.6 MB a day
 `
 	var out strings.Builder
-	newApp("shop", waybill.NewRegistry()).printReport(&out, incident())
+	newApp("shop", waybill.NewRegistry("shop")).printReport(&out, incident())
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)
 	}
@@ -199,7 +199,7 @@ func TestLimitWarnsOfAnOrderThatRelaysLack(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, orderedReceiver)
-		st := b.openSQLite(waybill.NewRegistry())
+		st := b.openSQLite(waybill.NewRegistry("shop"))
 		st.SetClockOffset(-3 * time.Second)
 		relay := store.Process{ID: "relay", Kind: "relay", Lanes: []string{"default"}, Queue: &store.QueueState{Receivers: []string{"crm"}}}
 		if err := st.Heartbeat(t.Context(), relay); err != nil {

@@ -84,7 +84,7 @@ func TestPauseWithoutReasonNamesTheFlag(t *testing.T) {
 
 func TestHelpOfMaxWaitMentionsExpiry(t *testing.T) {
 	t.Parallel()
-	relay, _, err := newApp("bridge", waybill.NewRegistry()).root.Find([]string{"relay"})
+	relay, _, err := newApp("bridge", waybill.NewRegistry("shop")).root.Find([]string{"relay"})
 	if err != nil {
 		t.Fatal(err)
 	}

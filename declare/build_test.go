@@ -20,7 +20,7 @@ func TestACorrectedCommandMakesAnotherBuild(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		load := func(fields string) (build, digest string) {
-			path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry()
+			path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry("shop")
 			text := "receivers:\n- {key: pdf, event: order.placed, " + fields + "}\n"
 			if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), declare.Load(reg, path)); err != nil {
 				t.Fatal(err)
@@ -48,7 +48,7 @@ func TestACorrectedCommandMakesAnotherBuild(t *testing.T) {
 
 func TestDigestsOfARenamedCommandAreThoseOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry()
+	path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry("shop")
 	const text = "receivers:\n- {key: pdf, event: order.placed, renamed_from: invoice, exec: [echo, a]}\n"
 	if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), declare.Load(reg, path)); err != nil {
 		t.Fatal(err)

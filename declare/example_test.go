@@ -29,7 +29,7 @@ receivers:
 		return
 	}
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	if err := declare.Load(reg, path); err != nil {
 		fmt.Println(err)
 		return

@@ -39,7 +39,7 @@ func TestLoadReadsTheFlow(t *testing.T) {
       per_key: {concurrency: 1, rate: 5/s, burst: 2}
   - {key: export, event: user.deleted, exec: [no-such-program], flow: {limit: {concurrency: 2}}}
 `), 0o600)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	if err := errors.Join(err, declare.Load(reg, path)); err != nil {
 		t.Fatal(err)
 	}

@@ -82,7 +82,7 @@ func TestWarnings(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log strings.Builder
-		err := declare.LoadWith(waybill.NewRegistry(), path, declare.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		err := declare.LoadWith(waybill.NewRegistry("shop"), path, declare.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		got := log.String()
 		if err != nil || strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) || strings.Contains(strings.ToLower(got), "t0ps3cret") {
 			t.Errorf("%s: error %v, log %q; want %q", fields, err, got, want)

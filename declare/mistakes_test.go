@@ -208,7 +208,7 @@ func FuzzLoad(f *testing.F) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		err := declare.Load(reg, path)
 		if err == nil {
 			return
@@ -230,7 +230,7 @@ func TestWrongPath(t *testing.T) {
 		filepath.Join(t.TempDir(), "none"): "no such file or directory: correct the path of the file",
 		"/dev/zero":                        "/dev/zero is longer than 4 MiB: split the file and repeat --receivers, or correct the path",
 	} {
-		if err := declare.Load(waybill.NewRegistry(), path); err == nil || !strings.Contains(err.Error(), want) {
+		if err := declare.Load(waybill.NewRegistry("shop"), path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("load %s: %v, want %s", path, err, want)
 		}
 	}

@@ -55,7 +55,7 @@ func TestCronLineWithTwoMeaningsWarns(t *testing.T) {
 `), 0o600)
 	logger, log := logtest.New()
 	if err == nil {
-		err = declare.LoadWith(waybill.NewRegistry(), path, declare.Options{Logger: logger})
+		err = declare.LoadWith(waybill.NewRegistry("shop"), path, declare.Options{Logger: logger})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -147,7 +147,7 @@ schedules:
   - {name: of-the-program, every: 1h, event: report.due}
 `), 0o600)
 	logger, log := logtest.New()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "report", Event: "report.due", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	if err == nil {
 		err = declare.LoadWith(reg, path, declare.Options{Logger: logger})

@@ -17,7 +17,7 @@ import (
 func TestCompatibleMetrics(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "waybill.db"), reg)
 		if err != nil {

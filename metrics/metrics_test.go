@@ -60,7 +60,7 @@ func (q testQueue) Depth(_ context.Context, queue string) (backend.Depth, error)
 
 func setup(t *testing.T) *testStore {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	run := func(context.Context, *waybill.Delivery) error { return nil }
 	reg.Add(waybill.Receiver{Key: "mail.receipt", Event: "order.placed", Run: run, Options: waybill.Options{Lane: "mail"}})
 	reg.Add(waybill.Receiver{Key: "audit", Event: "*", Run: run})

@@ -37,7 +37,7 @@ func withKeyedProgram(t *testing.T, test func(*keyedProgram)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := &keyedProgram{T: t}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[customerEvent](reg, "changed")
 		key := waybill.KeyOf(func(e customerEvent) string { return e.Name[:1] })
 		waybill.On(reg, "crm", func(_ context.Context, e customerEvent) error {
@@ -51,7 +51,7 @@ func withKeyedProgram(t *testing.T, test func(*keyedProgram)) {
 		}, waybill.Options{Flow: &waybill.Flow{Key: key, Ordered: true}})
 		waybill.On(reg, "mail", func(context.Context, customerEvent) error { return nil })
 		path := filepath.Join(t.TempDir(), "test.db")
-		p.store, p.tool = sqlitetest.File(t, path, reg), sqlitetest.File(t, path, waybill.NewRegistry())
+		p.store, p.tool = sqlitetest.File(t, path, reg), sqlitetest.File(t, path, waybill.NewRegistry("shop"))
 		p.producer = sqlitetest.File(t, path, reg)
 		logger, _ := logtest.New()
 		var running sync.WaitGroup

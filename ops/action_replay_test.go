@@ -57,7 +57,7 @@ func TestReplaySkipsEvents(t *testing.T) {
 			}
 			events = append(events, ids...)
 		}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: "fan", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil },
 			Targets: func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {

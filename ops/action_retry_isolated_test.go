@@ -20,7 +20,7 @@ func TestRetryEndsIsolation(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "video", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		ctx, st, event := t.Context(), db.Open(reg), waybill.Event{Name: "uploaded", Payload: []byte(`{}`)}
 		check(st.FireAll(ctx, event, event, event, event, event))

@@ -22,7 +22,7 @@ import (
 func withKeys(t *testing.T, test func(t *testing.T, st store.Store)) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: "crm", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error { return nil },
 			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {

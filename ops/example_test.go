@@ -21,7 +21,7 @@ func Example() {
 
 	type OrderPlaced struct{ ID int }
 	repaired := false
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "crm.notify", func(_ context.Context, order OrderPlaced) error {
 		if !repaired {

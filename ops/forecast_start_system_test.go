@@ -30,7 +30,7 @@ func TestForecastAfterAStartInAnySecond(t *testing.T) {
 		for i := range soak.Size(1, 60) {
 			second := (50 + 17*i) % 60
 			bubble.Run(t, fmt.Sprint(kind, " in second ", second), func(t *testing.T) {
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				reg.Add(waybill.Receiver{Key: "a", Event: "e", Run: func(context.Context, *waybill.Delivery) error {
 					time.Sleep(run)
 					return nil

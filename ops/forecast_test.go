@@ -78,7 +78,7 @@ func (b burst) check(t *testing.T) {
 }
 
 func (b burst) start(t *testing.T) store.Store {
-	registry := waybill.NewRegistry()
+	registry := waybill.NewRegistry("shop")
 	for i, key := range []string{"a", "b"} {
 		run := func(_ context.Context, d *waybill.Delivery) error {
 			factor := 0.8 + 0.4*rand.New(rand.NewPCG(uint64(d.Event.ID), uint64(i))).Float64()

@@ -63,7 +63,7 @@ func TestWrappedQueueKeepsItsPause(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				reg.Add(waybill.Receiver{Key: "a", Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 				st, paused := sqlitetest.Memory(t, reg), &pausedQueue{}
 				fireSome(t, st, 1)

@@ -43,7 +43,7 @@ func teamTest(t *testing.T, name string, crm teamRun, options waybill.Options, t
 		bubble.Slow(t)
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			reg.Add(waybill.Receiver{Key: "crm", Event: "crm", Run: crm, Options: options})
 			reg.Add(waybill.Receiver{Key: "mail", Event: "mail", Run: endsAfter(2*time.Second, nil)})
 			test(&team{testBundle: &testBundle{T: t, Store: sqlitetest.Memory(t, reg)}, messages: make(chan waybill.Message, 10_000)})
@@ -331,6 +331,6 @@ func TestStatusWithoutDeclarationsNamesCLIMain(t *testing.T) {
 		b.fire(1)
 		b.minutes(1, processes()[2:], func() {})
 		lacks(b.T, b.problems(), "cli.Main")
-		contains(b.T, b.program(waybill.NewRegistry()).problems(), "no relay is running", "cli.Main")
+		contains(b.T, b.program(waybill.NewRegistry("shop")).problems(), "no relay is running", "cli.Main")
 	})
 }

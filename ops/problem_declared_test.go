@@ -37,7 +37,7 @@ func (b *declaredBundle) receiver(key, event string, options waybill.Options) wa
 }
 
 func declaring(receivers ...waybill.Receiver) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, receiver := range receivers {
 		reg.Add(receiver)
 	}

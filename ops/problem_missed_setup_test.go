@@ -27,7 +27,7 @@ type missedBundle struct {
 var shared = stores.Options{Shared: true}
 
 func setupMissed(t *testing.T, db *stores.Database) *missedBundle {
-	return &missedBundle{T: t, db: db, tool: db.Open(waybill.NewRegistry())}
+	return &missedBundle{T: t, db: db, tool: db.Open(waybill.NewRegistry("shop"))}
 }
 
 func missedOnEachStore(t *testing.T, test func(b *missedBundle)) {
@@ -49,7 +49,7 @@ func receiverOf(key string, events ...string) waybill.Receiver {
 var crmOfOrders, mailOfOrders = receiverOf("crm", "order.*"), receiverOf("mail", "order.placed")
 
 func (b *missedBundle) program(receivers ...waybill.Receiver) store.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, receiver := range receivers {
 		reg.Add(receiver)
 	}

@@ -218,7 +218,7 @@ func TestMissedFollowsARename(t *testing.T) {
 	missedOnEachStore(t, func(b *missedBundle) {
 		old := b.started(crmOfOrders)
 		oldPass := b.relay(old)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(receiverOf("sales", "order.*"))
 		reg.Rename("crm", "sales")
 		renamed := b.db.Open(reg)

@@ -20,7 +20,7 @@ import (
 func plainTest(t *testing.T, run func(*waybill.Delivery) error, test func(b *testBundle)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: "crm", Event: "order.paid", Options: waybill.Options{Lane: "crm-lane"},
 			Run: func(_ context.Context, d *waybill.Delivery) error { return run(d) },
@@ -129,7 +129,7 @@ func TestShowUsesTheQueueLeaseOfTheRelay(t *testing.T) {
 			b.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		shown := b.program(waybill.NewRegistry()).show(claimed[0].DeliveryID)
+		shown := b.program(waybill.NewRegistry("shop")).show(claimed[0].DeliveryID)
 		lacks(b.T, shown, "lost")
 		contains(b.T, shown, "worker")
 	})

@@ -26,7 +26,7 @@ type routeBundle struct {
 var unroutable = store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "no queue takes the message"}
 
 func outboxRegistry(key string) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: key, Event: key, Run: endsAfter(0, nil)})
 	return reg
 }

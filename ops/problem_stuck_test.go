@@ -199,7 +199,7 @@ func (s *site) refuse(statement, condition string) {
 type sitePing struct{}
 
 func (s *site) open() {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[sitePing](reg, "ping")
 	waybill.On(reg, "crm", func(ctx context.Context, _ sitePing) error {
 		select {

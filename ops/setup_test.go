@@ -58,7 +58,7 @@ func setupActions(t *testing.T) *testBundle {
 
 func registry(t *testing.T, keys ...string) *waybill.Registry {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, key := range keys {
 		run := func(context.Context, *waybill.Delivery) error { return nil }
 		reg.Add(waybill.Receiver{Key: key, Event: "*", Run: run, Options: waybill.Options{Lane: key + "-lane"}})

@@ -16,7 +16,7 @@ import (
 // undeclaring returns a store without declarations. Its relay has renamed crm to crm.sync.
 func undeclaring(t *testing.T) *sqlite.Store {
 	t.Helper()
-	st := sqlitetest.Memory(t, waybill.NewRegistry())
+	st := sqlitetest.Memory(t, waybill.NewRegistry("shop"))
 	keys := []string{"crm.sync", "crm", "daily", "unused"}
 	if err := st.Heartbeat(t.Context(), store.Process{
 		ID: "relay", Kind: "relay", Lanes: []string{"slow"}, Receivers: keys, StartedAt: time.Now(),

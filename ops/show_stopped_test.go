@@ -17,7 +17,7 @@ import (
 
 // longJob starts a job that takes 20 minutes, unless first ends its first run.
 func longJob(t *testing.T, first error) (b *testBundle, stop func()) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: "crm", Event: "order.paid", Options: waybill.Options{Lease: time.Hour},
 		Run: func(ctx context.Context, _ *waybill.Delivery) (err error) {

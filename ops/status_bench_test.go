@@ -37,7 +37,7 @@ func setupBacklogs(t testing.TB) *backlogs {
 	t.Cleanup(b.pool.Close)
 	b.must(postgres.Migrate(ctx, b.pool))
 	b.must(b.pool.Exec(ctx, `ALTER TABLE waybill.delivery SET (autovacuum_enabled = false)`))
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	run := func(context.Context, *waybill.Delivery) error { return nil }
 	key := func(_ *waybill.Registry, e *waybill.Event) (string, error) { return e.Name, nil }
 	reg.Add(waybill.Receiver{Key: "gone", Event: "a", Run: run})

@@ -28,7 +28,7 @@ func TestABacklogThatTheNextCallClearsIsNoProblem(t *testing.T) {
 	} {
 		bubble.Run(t, fmt.Sprintf("%d events, keyed %t", c.maxEvents, c.flow.Key != nil), func(t *testing.T) {
 			bubble.Slow(t)
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[pageView](reg, "page.viewed")
 			waybill.OnMany(reg, "crm", func(context.Context, []pageView) error { return nil },
 				waybill.Options{Flow: &c.flow, MaxEvents: c.maxEvents})

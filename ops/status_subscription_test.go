@@ -30,7 +30,7 @@ func withTwoPrograms(t *testing.T, test func(p *twoPrograms)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := &twoPrograms{T: t}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: "billing", Event: "order.*", Options: waybill.Options{Subscribe: true},
 			Run: func(context.Context, *waybill.Delivery) error { p.billed.Add(1); return nil },

@@ -66,7 +66,7 @@ func (b *testBundle) outbox() *testBundle { return b.outboxOf("waybill.rabbitmq"
 
 func (b *testBundle) outboxOf(key, lane string) *testBundle {
 	b.Helper()
-	registry := waybill.NewRegistry()
+	registry := waybill.NewRegistry("shop")
 	registry.Add(waybill.Receiver{
 		Key: key, Event: key, Options: waybill.Options{Lane: lane},
 		Run: func(context.Context, *waybill.Delivery) error { return nil },

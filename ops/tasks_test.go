@@ -134,7 +134,7 @@ func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
 		{stored.RabbitMQOutbox, "host:1:bb", "bridge processes"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := &storeBundle{T: t, reg: waybill.NewRegistry()}
+			b := &storeBundle{T: t, reg: waybill.NewRegistry("shop")}
 			b.reg.Add(waybill.Receiver{
 				Key: test.receiver, Event: "order.placed", Options: waybill.Options{Lane: "bulk"},
 				Run: func(context.Context, *waybill.Delivery) error { return nil },

@@ -20,7 +20,7 @@ type staleLane struct {
 }
 
 func newStaleLane(t *testing.T, db *stores.Database, flow *waybill.Flow) staleLane {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[code](reg, "code")
 	waybill.Declare[letter](reg, "letter")
 	waybill.On(reg, "code", func(context.Context, code) error { return nil }, waybill.Options{ExpiresAfter: time.Minute, Flow: flow})

@@ -57,7 +57,7 @@ func TestRelayBehindAPooler(t *testing.T) {
 				}
 			}
 			open := func() *pooledStore {
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				reg.Add(waybill.Receiver{Key: "a", Event: "a", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 				st, err := postgres.Open(t.Context(), db.Pool, reg, postgres.Options{PollOnly: c.pollOnly})
 				must(err)

@@ -14,9 +14,9 @@ import (
 
 func TestNewChecksTheConfiguration(t *testing.T) {
 	t.Parallel()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.AddLane("mail", waybill.LaneOptions{QueueLease: 20 * time.Second})
-	broken := waybill.NewRegistry()
+	broken := waybill.NewRegistry("shop")
 	broken.AddLane("MAIL", waybill.LaneOptions{})
 	st, queue := memstore.New(t, reg), &testQueue{}
 	for want, config := range map[string]Config{

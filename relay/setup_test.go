@@ -44,7 +44,7 @@ func test(t *testing.T, f func(b *testBundle)) {
 	t.Parallel()
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		for key, lane := range map[string]string{"a": "default", "b": "default", "m": "mail"} {
 			reg.Add(waybill.Receiver{
 				Key: key, Event: "fired." + key, Options: waybill.Options{Lane: lane, Lease: time.Hour},

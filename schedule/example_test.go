@@ -14,7 +14,7 @@ import (
 func Example() {
 	type ReportDue struct{ Customer string }
 	ctx := context.Background()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[ReportDue](reg, "report.due")
 	waybill.EveryKey(reg, "report", func(customer string, _ time.Time) (ReportDue, error) {
 		return ReportDue{customer}, nil

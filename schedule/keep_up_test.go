@@ -24,7 +24,7 @@ const (
 
 // startFiring runs a relay whose events are recorded without deliveries to wait for.
 func (b *testBundle) startFiring() (stop func()) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[reportDue](reg, "report.due")
 	waybill.On(reg, "report.mail", func(context.Context, reportDue) error { return nil }, waybill.Options{Delay: 24 * time.Hour})
 	waybill.EveryKey(reg, "report", b.event)

@@ -33,7 +33,7 @@ func TestAPauseSkipsTheTimesOfAllKeys(t *testing.T) {
 
 func TestKeysThatNoRelayDeclares(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
-		ctx, tool := b.Context(), b.db.Open(waybill.NewRegistry())
+		ctx, tool := b.Context(), b.db.Open(waybill.NewRegistry("shop"))
 		b.set(atSix, numbered(3)...)
 		stop := b.start()
 		time.Sleep(time.Second)

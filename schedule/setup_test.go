@@ -78,7 +78,7 @@ func setup(t *testing.T, db *stores.Database) *testBundle {
 }
 
 func (b *testBundle) registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[reportDue](reg, "report.due")
 	waybill.On(reg, "report.mail", func(_ context.Context, due reportDue) error {
 		b.mu.Lock()
@@ -196,7 +196,7 @@ func (b *testBundle) contains(got any, parts ...string) {
 // problems returns those of a status that a tool without declarations reads.
 func (b *testBundle) problems() (found []ops.Problem) {
 	b.Helper()
-	status, err := ops.Status(b.Context(), b.db.Open(waybill.NewRegistry()), nil)
+	status, err := ops.Status(b.Context(), b.db.Open(waybill.NewRegistry("shop")), nil)
 	b.must(err)
 	return status.Problems
 }
@@ -210,7 +210,7 @@ func (b *testBundle) wantHealthy() {
 
 func (b *testBundle) shown() ops.Schedule {
 	b.Helper()
-	all, err := ops.Schedules(b.Context(), b.db.Open(waybill.NewRegistry()))
+	all, err := ops.Schedules(b.Context(), b.db.Open(waybill.NewRegistry("shop")))
 	if b.must(err); len(all) != 1 {
 		b.Fatalf("schedules: %+v", all)
 	}

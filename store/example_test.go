@@ -12,7 +12,7 @@ import (
 func ExampleFrom() {
 	type OrderPlaced struct{ ID int64 }
 	type ReceiptSent struct{ Order int64 }
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.Declare[ReceiptSent](reg, "receipt.sent")
 

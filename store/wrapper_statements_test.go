@@ -60,7 +60,7 @@ func trafficOf(t *testing.T, wrap func(store.Store) store.Store) *traffic {
 			t.Fatal(err)
 		}
 		t.Cleanup(pool.Close)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[tick](reg, "tick")
 		for i := range 5 {
 			lane := fmt.Sprint("lane", i)

@@ -94,7 +94,7 @@ type testBundle struct {
 // setup runs two lanes on a wrapped store. A schedule fires for the receiver "report" every 10 s.
 func setup(t *testing.T, wrap func(*sqlite.Store, *seen) store.Store) *testBundle {
 	b := &testBundle{}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[tick](reg, "tick")
 	waybill.Every(reg, "tick", "@every 10s", func(time.Time) tick { return tick{} })
 	reg.Add(waybill.Receiver{
@@ -165,7 +165,7 @@ func TestStoreIsFoundInsideEachWrapper(t *testing.T) {
 	t.Parallel()
 	for name, wrap := range wrappers {
 		bubble.Run(t, name, func(t *testing.T) {
-			inner := sqlitetest.Memory(t, waybill.NewRegistry())
+			inner := sqlitetest.Memory(t, waybill.NewRegistry("shop"))
 			wrapped := wrap(inner, &seen{})
 			if got := sqlite.StoreFrom(port.WithStore(t.Context(), wrapped)); got != inner {
 				t.Errorf("StoreFrom returns %v, want the wrapped store", got)

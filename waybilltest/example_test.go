@@ -24,7 +24,7 @@ func Example() {
 	defer t.End()
 
 	var sent []string
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(_ context.Context, order orderPlaced) error {
 		sent = append(sent, order.Email)
@@ -48,7 +48,7 @@ func ExampleRun() {
 	t := examplet.New() // in a real test, t is the parameter
 	defer t.End()
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(_ context.Context, order orderPlaced) error {
 		if order.Email == "" {
@@ -70,7 +70,7 @@ func ExampleAdvance() {
 	t := examplet.New() // in a real test, t is the parameter
 	defer t.End()
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	waybill.On(reg, "crm.sync", func(ctx context.Context, _ orderPlaced) error {
 		if waybill.DeliveryFrom(ctx).Attempt == 1 {

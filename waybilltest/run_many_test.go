@@ -21,7 +21,7 @@ type reading int
 var errNegative = errors.New("the reading is negative")
 
 func readings(calls *[][]reading) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[reading](reg, "reading")
 	waybill.OnMany(reg, "store", func(ctx context.Context, all []reading) error {
 		*calls = append(*calls, all)
@@ -77,7 +77,7 @@ func TestDeliverMany(t *testing.T) {
 func TestDeliverCountsAFailedCallOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg, result := waybill.NewRegistry(), errors.New("the destination is down")
+		reg, result := waybill.NewRegistry("shop"), errors.New("the destination is down")
 		waybill.Declare[reading](reg, "reading")
 		waybill.OnMany(reg, "store", func(context.Context, []reading) error { return result })
 		st := waybilltest.SQLite(t, reg)
@@ -97,7 +97,7 @@ func TestDeliverCountsAFailedCallOnce(t *testing.T) {
 
 func TestExceptAddsUpAndNeverLosesAFailure(t *testing.T) {
 	t.Parallel()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[reading](reg, "reading")
 	var kept context.Context
 	waybill.OnMany(reg, "store", func(ctx context.Context, all []reading) error {

@@ -45,7 +45,7 @@ type testBundle struct {
 }
 
 func setup(t *testing.T) *testBundle {
-	b := &testBundle{T: t, reg: waybill.NewRegistry()}
+	b := &testBundle{T: t, reg: waybill.NewRegistry("shop")}
 	waybill.Declare[orderPlaced](b.reg, "order.placed")
 	waybill.Declare[orderShipped](b.reg, "order.shipped")
 	return b
@@ -370,8 +370,8 @@ func TestSQLiteWithHasTheProgramsFormatOfTimes(t *testing.T) {
 	t.Parallel()
 	at := time.Date(2026, 12, 29, 9, 5, 2, 0, time.UTC)
 	for want, st := range map[string]*sqlite.Store{
-		"2026-12-29 09:05:02 +0000 UTC": waybilltest.SQLite(t, waybill.NewRegistry()),
-		"2026-12-29 09:05:02+00:00":     waybilltest.SQLiteWith(t, waybill.NewRegistry(), sqlite.Options{StandardTimes: true}),
+		"2026-12-29 09:05:02 +0000 UTC": waybilltest.SQLite(t, waybill.NewRegistry("shop")),
+		"2026-12-29 09:05:02+00:00":     waybilltest.SQLiteWith(t, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true}),
 	} {
 		var got string
 		if err := st.DB().QueryRow(`SELECT ?`, at).Scan(&got); err != nil || got != want {

@@ -117,7 +117,7 @@ func shopWithTasks(t *testing.T) *sqlite.Store {
 // afterAnHour returns a store in which receivers have worked for an hour of simulated time.
 func afterAnHour(t *testing.T, declare func(*waybill.Registry, time.Time), next func(*rand.Rand) waybill.Event) *sqlite.Store {
 	t.Helper()
-	file, reg := filepath.Join(t.TempDir(), "shop.db"), waybill.NewRegistry()
+	file, reg := filepath.Join(t.TempDir(), "shop.db"), waybill.NewRegistry("shop")
 	var processes []store.Process
 	var end time.Time
 	synctest.Test(t, func(t *testing.T) {

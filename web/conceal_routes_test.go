@@ -43,7 +43,7 @@ func quotingRegistry() *waybill.Registry {
 	targets := func(_ context.Context, e *waybill.Event) ([]waybill.Target, error) { return nil, quote(e) }
 	fails := func(_ context.Context, d *waybill.Delivery) error { return quote(d.Event) }
 	ordered := &waybill.Flow{Ordered: true, Key: func(*waybill.Registry, *waybill.Event) (string, error) { return "acme", nil }}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, r := range []waybill.Receiver{
 		{Key: "failed", Run: fails, Options: waybill.Options{MaxAttempts: 1}},
 		{Key: "retrying", Run: fails},
@@ -94,7 +94,7 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 		event.Headers = map[string]string{"tenant": "SECRETheader"}
 		b.fire(1, event)
 	}
-	other := sqlitetest.File(t, file, waybill.NewRegistry())
+	other := sqlitetest.File(t, file, waybill.NewRegistry("shop"))
 	must(other.FireAll(ctx, marked("unplanned", "unplanned"), marked("missed", "missed"), marked("targets", "replay")))
 	must(b.store.DB().Exec(`INSERT INTO waybill_incoming (name, payload) VALUES ('targets', '{"card":"SECRETincoming"}')`))
 	former := schedule.Row{Name: "former", Current: schedule.Line{Spec: "@daily", Next: time.Now()}}

@@ -36,7 +36,7 @@ func onEachStore(t *testing.T, reg *waybill.Registry, test func(b *testBundle, s
 }
 
 func TestCopiesOfPayloadsAreHidden(t *testing.T) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for key, run := range map[string]func(d *waybill.Delivery) error{
 		"decodes": func(d *waybill.Delivery) error {
 			_, err := waybill.Decode[struct{ Card time.Time }](reg, d.Event)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestFailureEventsHideThePayload(t *testing.T) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	fails := func(context.Context, *waybill.Delivery) error { return waybill.Permanent(errors.New("broken")) }
 	reg.Add(waybill.Receiver{Key: "ship", Event: "e", Run: fails, Options: waybill.Options{OnFailure: "ship.failed"}})
 	reg.Add(waybill.Receiver{Key: "book", Event: "e", Run: fails, Options: waybill.Options{OnFailure: "book.failed"}})

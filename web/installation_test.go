@@ -23,7 +23,7 @@ type tracedStore struct{ store.Store }
 // None of these stores connects, because the page for an unknown address doesn't read anything.
 func TestEachStoreIsNamedWithoutItsLogin(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		inPostgres := func(address string) store.Store {
 			pool, err := pgxpool.New(t.Context(), address)
 			if err != nil {

@@ -33,7 +33,7 @@ func (a answer) confirmation() string {
 }
 
 func TestListQuestionAndActionHaveOneSet(t *testing.T) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "crm", Event: "*", Options: waybill.Options{MaxAttempts: 1}, Run: func(_ context.Context, d *waybill.Delivery) error {
 		if d.Event.Name == "waybill.action" {
 			return nil
@@ -116,7 +116,7 @@ func TestPruneNamesMinutesThatCanBeMonths(t *testing.T) {
 func TestPruneKeepsWhatTheStoreKeeps(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		const day = 24 * time.Hour
-		b.config.Store = sqlitetest.Memory(b.t, waybill.NewRegistry(), sqlite.Options{Keep: 90 * day})
+		b.config.Store = sqlitetest.Memory(b.t, waybill.NewRegistry("shop"), sqlite.Options{Keep: 90 * day})
 		dashboard, err := New(b.config)
 		if err == nil {
 			_, err = b.config.Store.FireAll(b.t.Context(), waybill.Event{Name: "unheard", Payload: []byte("{}")})

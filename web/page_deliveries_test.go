@@ -163,6 +163,6 @@ type withoutDeclarations struct{ store.Store }
 
 func (s withoutDeclarations) Info() store.Info {
 	info := s.Store.Info()
-	info.Registry = waybill.NewRegistry()
+	info.Registry = waybill.NewRegistry("shop")
 	return info
 }

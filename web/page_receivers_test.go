@@ -172,7 +172,7 @@ type withoutReceivers struct{ *sqlite.Store }
 
 func (s withoutReceivers) Info() store.Info {
 	info := s.Store.Info()
-	info.Registry = waybill.NewRegistry()
+	info.Registry = waybill.NewRegistry("shop")
 	return info
 }
 

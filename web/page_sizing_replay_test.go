@@ -65,7 +65,7 @@ var sizedLanes = map[string]struct {
 // sizedLane returns the dashboard of one of sizedLanes after two minutes. Its workers run until the test ends.
 func sizedLane(t *testing.T, name string) *sizingBundle {
 	t.Helper()
-	c, reg := sizedLanes[name], waybill.NewRegistry()
+	c, reg := sizedLanes[name], waybill.NewRegistry("shop")
 	receiver := waybill.Receiver{Key: "mail.receipt", Event: "*", Run: func(context.Context, *waybill.Delivery) error {
 		time.Sleep(4 * time.Second)
 		return nil

@@ -42,7 +42,7 @@ type sizingBundle struct {
 
 func setupSizing(t *testing.T) *sizingBundle {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "mail.receipt", Event: "*", Options: waybill.Options{Lane: "mail"}, Run: func(context.Context, *waybill.Delivery) error {
 		time.Sleep(time.Second)
 		return nil
@@ -134,7 +134,7 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			bubble.Test(t, func(t *testing.T) {
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				for _, key := range []string{"crm", "mail", "search"} {
 					receiver := waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error {
 						time.Sleep(4 * time.Second)
@@ -151,7 +151,7 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry()), Who: Anyone}); err != nil {
+				if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry("shop")), Who: Anyone}); err != nil {
 					t.Fatal(err)
 				}
 				ctx, stop := context.WithCancel(t.Context())
@@ -172,7 +172,7 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 	bubble.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		type changed struct{ Seller int }
 		waybill.Declare[changed](reg, "changed")
 		waybill.On(reg, "partner", func(context.Context, changed) error {
@@ -244,7 +244,7 @@ func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				time.Sleep(55 * time.Second) // the relay only sees the end of its first minute
-				reg, began := waybill.NewRegistry(), time.Now()
+				reg, began := waybill.NewRegistry("shop"), time.Now()
 				reg.Add(waybill.Receiver{Key: "crm", Event: "*", Run: func(context.Context, *waybill.Delivery) error {
 					if time.Since(began) >= c.fastFor {
 						time.Sleep(39 * time.Second)
@@ -293,7 +293,7 @@ func TestSizingKnowsThatLanesShareTheirSlots(t *testing.T) {
 	bubble.Slow(t)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		for _, lane := range []string{"a", "b"} {
 			reg.Add(waybill.Receiver{Key: lane, Event: "*", Options: waybill.Options{Lane: lane}, Run: func(context.Context, *waybill.Delivery) error {
 				time.Sleep(7 * time.Second)
@@ -596,7 +596,7 @@ func TestSizingOfOtherPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		var err error
-		if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry()), Who: Anyone}); err != nil {
+		if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry("shop")), Who: Anyone}); err != nil {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")

@@ -20,7 +20,7 @@ func BenchmarkPages(b *testing.B) {
 	for _, kind := range stores.Kinds() {
 		b.Run(kind.Name, func(b *testing.B) {
 			db := kind.New(b, stores.Options{Shared: true})
-			st := db.Open(waybill.NewRegistry())
+			st := db.Open(waybill.NewRegistry("shop"))
 			fillForPages(db)
 			for _, page := range []string{
 				"", "deliveries", "delivery/1", "receivers", "schedules", "subscriptions",

@@ -37,7 +37,7 @@ func TestPagesOfAnOutboxUseItsNouns(t *testing.T) {
 	} {
 		t.Run(key, func(t *testing.T) {
 			inBubble(t, func(b *testBundle) {
-				b.store = sqlitetest.Memory(b.t, waybill.NewRegistry())
+				b.store = sqlitetest.Memory(b.t, waybill.NewRegistry("shop"))
 				b.failInOutbox(key)
 				b.serve(withoutDeclarations{b.store}) // as with "bridge ui"
 				for _, path := range []string{

@@ -272,7 +272,7 @@ func TestOtherSitesCannotLoadPages(t *testing.T) {
 func TestManyReceivers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		for i := range 2000 {
 			key := fmt.Sprintf("r%04d", i)
 			reg.Add(waybill.Receiver{Key: key, Event: key, Run: func(context.Context, *waybill.Delivery) error { return nil }})

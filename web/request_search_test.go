@@ -18,7 +18,7 @@ func (b *testBundle) searchFor(text string) answer {
 }
 
 func TestAPlainWordFindsWhatItNames(t *testing.T) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	succeed := func(context.Context, *waybill.Delivery) error { return nil }
 	reg.Add(waybill.Receiver{Key: "crm.notify", Event: "order.placed", Run: succeed})
 	reg.Add(waybill.Receiver{

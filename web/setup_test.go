@@ -50,7 +50,7 @@ var users = map[string]User{
 func setup(t *testing.T) *testBundle {
 	t.Helper()
 	b := &testBundle{t: t}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "crm.notify", Event: "order.placed", Options: waybill.Options{Lane: "crm", MaxAttempts: 2}, Run: func(context.Context, *waybill.Delivery) error {
 		if b.down.Load() {
 			return errors.New("POST https://crm.example/orders: 503 Service Unavailable")

@@ -136,7 +136,7 @@ func TestPagesOfTasksDoNotAssumeReceivers(t *testing.T) {
 // Every registry has the lane default, even if nothing uses it.
 func TestPagesLeaveOutAnUnusedLane(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
-		b.store = sqlitetest.Memory(b.t, waybill.NewRegistry())
+		b.store = sqlitetest.Memory(b.t, waybill.NewRegistry("shop"))
 		b.serve(b.store)
 		b.enqueueTasks()
 		for _, page := range []string{"", "sizing"} {

@@ -49,7 +49,7 @@ func BenchmarkWorker(b *testing.B) {
 	for _, commit := range []time.Duration{0, time.Millisecond} {
 		for _, slots := range []int{16, 64} {
 			b.Run(fmt.Sprintf("commit=%s/slots=%d", commit, slots), func(b *testing.B) {
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: succeed})
 				st, q := &fastStore{Store: memstore.New(b, reg), commit: commit}, newQueue()
 				ctx, cancel := context.WithCancel(b.Context())

@@ -29,7 +29,7 @@ func ExampleMiddleware() {
 		}
 	}
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "crm.sync", func(ctx context.Context, _ OrderPlaced) error {
 		if waybill.DeliveryFrom(ctx).Attempt == 1 {

@@ -39,7 +39,7 @@ func TestSmallestPoolIsEnough(t *testing.T) {
 
 		var running atomic.Int64
 		allRun := make(chan struct{})
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[parcelSent](reg, "parcel.sent")
 		waybill.OnTx(reg, "stock", func(ctx context.Context, tx pgx.Tx, _ parcelSent) error {
 			if running.Add(1) == slots {
@@ -99,7 +99,7 @@ func TestOutcomeThatPostgresRefuses(t *testing.T) {
 		if _, err := pool.Exec(t.Context(), `ALTER TABLE waybill.history ADD CHECK (answer <> 'refused')`); err != nil {
 			t.Fatal(err)
 		}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(_ context.Context, d *waybill.Delivery) error {
 			if d.ID%rows == 0 {
 				d.Answer = "refused"

@@ -47,7 +47,7 @@ func TestNoRunStartsAfterItsLease(t *testing.T) {
 					return nil
 				}
 				runTx := func(ctx context.Context, _ any, d *waybill.Delivery) error { return run(ctx, d) }
-				reg, options := waybill.NewRegistry(), waybill.Options{Lease: 2 * time.Second, MaxAttempts: 1}
+				reg, options := waybill.NewRegistry("shop"), waybill.Options{Lease: 2 * time.Second, MaxAttempts: 1}
 				reg.Add(waybill.Receiver{Key: "plain", Event: "plain", Run: run, Options: options})
 				reg.Add(waybill.Receiver{Key: "tx", Event: "tx", TxType: "*sql.Tx", RunTx: runTx, Options: options})
 				st := c.store

@@ -116,7 +116,7 @@ func TestFaultsInTransactions(t *testing.T) {
 }
 
 func testFaults(t *testing.T, db *stores.Database, txType string) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, c := range transactionFaults {
 		reg.Add(waybill.Receiver{
 			Key: c.name, Event: c.name, TxType: txType, Options: waybill.Options{MaxAttempts: 1},

@@ -52,7 +52,7 @@ func then(first, second func(anyTx) error) func(anyTx) error {
 func TestCommitOfAReceiverWritesNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "a", Event: "a", TxType: "pgx.Tx", RunTx: func(_ context.Context, tx any, _ *waybill.Delivery) error {
 			return then(statement("CREATE TABLE stock ()"), anyTx.commit)(anyTx{T: t, tx: tx})
 		}})

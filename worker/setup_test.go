@@ -44,7 +44,7 @@ type testBundle struct {
 // setup declares receivers of all events. The worker does not run yet.
 func setup(t *testing.T, receivers ...waybill.Receiver) *testBundle {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, receiver := range receivers {
 		receiver.Event = "*"
 		reg.Add(receiver)

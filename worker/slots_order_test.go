@@ -20,7 +20,7 @@ import (
 // setupBesideIdle declares a slow receiver and two idle ones, for which each worker keeps two slots free.
 func setupBesideIdle(t *testing.T, slow *destination) *testBundle {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "slow", Event: "parcel.sent", Run: slow.run, Options: waybill.Options{Timeout: time.Hour}})
 	for i := range 2 {
 		reg.Add(waybill.Receiver{Key: fmt.Sprint("idle", i), Event: "parcel.lost", Run: succeed})

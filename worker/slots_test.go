@@ -154,7 +154,7 @@ func TestReceiverWithoutOthersUsesAllSlots(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				slow := destination{takes: always(20 * time.Second)}
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				reg.Add(waybill.Receiver{Key: "slow", Event: "parcel.sent", Run: slow.run})
 				if c.other {
 					reg.Add(waybill.Receiver{Key: "other", Event: "parcel.lost", Run: succeed})
@@ -200,7 +200,7 @@ func TestReceiverThatNeverReturnsLeavesSlots(t *testing.T) {
 		hold := make(chan struct{})
 		var stuck atomic.Int64
 		fast := destination{takes: always(time.Millisecond)}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: "stuck", Event: "parcel.sent", Options: waybill.Options{Lease: 30 * time.Second},
 			Run: func(context.Context, *waybill.Delivery) error {
@@ -252,7 +252,7 @@ func TestStopReleasesWhatWaitsForAShare(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		runs := destination{takes: always(3 * time.Second)}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "a", Event: "parcel.sent", Run: runs.run})
 		reg.Add(waybill.Receiver{Key: "b", Event: "parcel.lost", Run: succeed})
 		b := setupWith(t, reg)

@@ -92,7 +92,7 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 	t.Parallel()
 	type parcel struct{}
 	declare := func(name string, version int) *waybill.Registry {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[parcel](reg, name, waybill.EventOptions{Version: version})
 		waybill.On(reg, "a", func(context.Context, parcel) error { t.Error("the receiver ran"); return nil })
 		return reg
@@ -104,7 +104,7 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 		delay  time.Duration
 		log    string
 	}{
-		{"undeclared receiver", waybill.NewRegistry(), false, 5 * time.Second, "receiver is not declared in this worker"},
+		{"undeclared receiver", waybill.NewRegistry("shop"), false, 5 * time.Second, "receiver is not declared in this worker"},
 		{"event of a newer version", declare("parcel.sent", 1), false, 5 * time.Second, "event parcel.sent has version 2"},
 		{"renamed event", declare("parcel.shipped", 2), false, 5 * time.Second, "receiver a is not declared for event parcel.sent"},
 		{"paused receiver", declare("parcel.sent", 2), true, 0, "receiver is paused or row is locked"},

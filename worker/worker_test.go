@@ -17,13 +17,13 @@ import (
 func TestNewRefusesWrongConfigurations(t *testing.T) {
 	t.Parallel()
 	transactional := func(txType string) *waybill.Registry {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "stock", Event: "*", TxType: txType, RunTx: func(context.Context, any, *waybill.Delivery) error { return nil }})
 		return reg
 	}
-	wrong := waybill.NewRegistry()
+	wrong := waybill.NewRegistry("shop")
 	wrong.Add(waybill.Receiver{Key: "both", Event: "*"})
-	plain := memstore.New(t, waybill.NewRegistry(), memstore.Options{MaxConns: 1})
+	plain := memstore.New(t, waybill.NewRegistry("shop"), memstore.Options{MaxConns: 1})
 	for _, c := range []struct {
 		name   string
 		config worker.Config
@@ -60,7 +60,7 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 
 func TestWorkersWithOneNameHaveDifferentIDs(t *testing.T) {
 	t.Parallel()
-	config := worker.Config{Store: memstore.New(t, waybill.NewRegistry()), ID: "pod-7"}
+	config := worker.Config{Store: memstore.New(t, waybill.NewRegistry("shop")), ID: "pod-7"}
 	first, err := worker.New(config)
 	if err != nil {
 		t.Fatal(err)

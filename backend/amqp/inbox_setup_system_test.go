@@ -123,7 +123,7 @@ func toOrder(message amqp091.Delivery) (any, error) {
 }
 
 func billingRegistry(opts ...waybill.Options) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	waybill.On(reg, "order.book", func(context.Context, orderPlaced) error { return nil }, opts...)
 	return reg

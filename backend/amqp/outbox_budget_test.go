@@ -18,7 +18,7 @@ import (
 func TestBudgetOfTheOutbox(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		meter, rabbit := budget.New(t), new(peer)
-		st, err := postgres.Open(t.Context(), meter.Pool, waybill.NewRegistry())
+		st, err := postgres.Open(t.Context(), meter.Pool, waybill.NewRegistry("shop"))
 		if err != nil {
 			t.Fatal(err)
 		}

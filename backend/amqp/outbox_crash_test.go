@@ -24,7 +24,7 @@ func runShop(urls []string) {
 	ctx := context.Background()
 	pool, err := pgxpool.New(ctx, urls[0])
 	must(err)
-	st, err := postgres.Open(ctx, pool, waybill.NewRegistry())
+	st, err := postgres.Open(ctx, pool, waybill.NewRegistry("shop"))
 	must(err)
 	outbox, err := amqp.NewOutbox(st, urls[1])
 	must(err)

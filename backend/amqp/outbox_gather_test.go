@@ -62,7 +62,7 @@ func TestAConversationRarelyWaitsForAGathering(t *testing.T) {
 
 func TestALongGatheringIsRefused(t *testing.T) {
 	t.Parallel()
-	_, err := NewOutbox(memstore.New(t, waybill.NewRegistry()), "amqp://localhost", OutboxOptions{GatherFor: time.Minute})
+	_, err := NewOutbox(memstore.New(t, waybill.NewRegistry("shop")), "amqp://localhost", OutboxOptions{GatherFor: time.Minute})
 	if err == nil || !strings.Contains(err.Error(), "GatherFor is 1m0s: use at most 1s") {
 		t.Errorf("got %v", err)
 	}

@@ -53,7 +53,7 @@ func TestProcessTakesOverAfterAnEarlierOutage(t *testing.T) {
 	t.Parallel()
 	for name, outage := range map[string]time.Duration{"there was none": 0, "both have met it": time.Minute} {
 		bubble.Run(t, name, func(t *testing.T) {
-			database := memstore.New(t, waybill.NewRegistry())
+			database := memstore.New(t, waybill.NewRegistry("shop"))
 			outbox, err := NewOutbox(database, "amqp://peer")
 			if err != nil {
 				t.Fatal(err)

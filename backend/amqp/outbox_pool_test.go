@@ -42,7 +42,7 @@ func startPooledSender(t *testing.T, url string) pooledSender {
 		t.Fatal(err)
 	}
 	t.Cleanup(pool.Close)
-	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry(), postgres.Options{Logger: log})
+	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry("shop"), postgres.Options{Logger: log})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ import (
 func TestMessageThatCannotBeTaken(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		database := memstore.New(t, waybill.NewRegistry())
+		database := memstore.New(t, waybill.NewRegistry("shop"))
 		outbox, err := NewOutbox(database, "amqp://localhost")
 		if err != nil {
 			t.Fatal(err)
@@ -66,7 +66,7 @@ func (constraintError) SQLState() string { return "23514" }
 func TestOutcomeThatTheDatabaseRefuses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		database := memstore.New(t, waybill.NewRegistry())
+		database := memstore.New(t, waybill.NewRegistry("shop"))
 		database.Before(func(_ context.Context, _ string, request any) error {
 			acks, _ := request.([]store.Ack)
 			if slices.ContainsFunc(acks, func(ack store.Ack) bool { return ack.DeliveryID == 2 }) {
@@ -91,7 +91,7 @@ func TestNoMessageIsPublishedAfterItsLease(t *testing.T) {
 	t.Parallel()
 	for freeze, want := range map[time.Duration]int{0: 1, outboxLease: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			database, broker := memstore.New(t, waybill.NewRegistry()), new(peer)
+			database, broker := memstore.New(t, waybill.NewRegistry("shop")), new(peer)
 			outbox, err := NewOutbox(database, "amqp://peer")
 			if err != nil {
 				t.Fatal(err)

@@ -46,7 +46,7 @@ func onEachStore(t *testing.T, test func(s *shop)) {
 }
 
 // open returns another store on the same database, with its own registry.
-func (s *shop) open() store.Store { return s.db.Open(waybill.NewRegistry()) }
+func (s *shop) open() store.Store { return s.db.Open(waybill.NewRegistry("shop")) }
 
 func newShop(t *testing.T, brokerURL string, db *stores.Database) *shop {
 	t.Helper()
@@ -54,7 +54,7 @@ func newShop(t *testing.T, brokerURL string, db *stores.Database) *shop {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &shop{T: t, store: db.Open(waybill.NewRegistry()), db: db, proxy: fault.NewProxy(t, u.Host), url: brokerURL}
+	s := &shop{T: t, store: db.Open(waybill.NewRegistry("shop")), db: db, proxy: fault.NewProxy(t, u.Host), url: brokerURL}
 	s.Outbox = s.newOutbox(s.store)
 	s.channel = (&testBundle{url: brokerURL}).connect(t)
 	if err := s.channel.ExchangeDeclare(exchange, "topic", true, false, false, false, nil); err != nil {

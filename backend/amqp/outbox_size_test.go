@@ -16,7 +16,7 @@ func TestBodiesAboveTheServersLimitDelayNoOthers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const each, limit = 20, 100
-		database := memstore.New(t, waybill.NewRegistry())
+		database := memstore.New(t, waybill.NewRegistry("shop"))
 		outbox, err := NewOutbox(database, "amqp://peer")
 		if err != nil {
 			t.Fatal(err)

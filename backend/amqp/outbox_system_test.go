@@ -263,7 +263,7 @@ func TestOutboxRetriesMandatoryMessage(t *testing.T) {
 func TestOutboxRefusesLikeRabbitMQ(t *testing.T) {
 	t.Parallel()
 	b := setup(t, amqp.Options{}, "")
-	outbox, err := amqp.NewOutbox(memstore.New(t, waybill.NewRegistry()), b.url)
+	outbox, err := amqp.NewOutbox(memstore.New(t, waybill.NewRegistry("shop")), b.url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -295,7 +295,7 @@ func TestOutboxRefusesLikeRabbitMQ(t *testing.T) {
 
 func TestOutboxMaxMessageSize(t *testing.T) {
 	t.Parallel()
-	st, url := memstore.New(t, waybill.NewRegistry()), setup(t, amqp.Options{}, "").url
+	st, url := memstore.New(t, waybill.NewRegistry("shop")), setup(t, amqp.Options{}, "").url
 	_, err := amqp.NewOutbox(st, url, amqp.OutboxOptions{MaxMessageSize: -1})
 	wantError(t, err, "MaxMessageSize is -1")
 	outbox, err := amqp.NewOutbox(st, url, amqp.OutboxOptions{MaxMessageSize: 3})

@@ -25,7 +25,7 @@ type storeOnly struct{ store.Store }
 
 func (s storeOnly) Info() store.Info {
 	info := s.Store.Info()
-	info.Registry = waybill.NewRegistry()
+	info.Registry = waybill.NewRegistry("shop")
 	return info
 }
 

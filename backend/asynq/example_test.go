@@ -28,7 +28,7 @@ func ExampleOpen() {
 	}
 	defer redis.Close()
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(_ context.Context, order OrderPlaced) error {
 		defer stop() // only because the example ends here

@@ -107,7 +107,7 @@ func fillQueue(b *testing.B, db *stores.Database, state string, n, recorded int)
 			b.Fatal(err)
 		}
 	}
-	st, redisURL := db.Open(waybill.NewRegistry()), services.Redis(b)
+	st, redisURL := db.Open(waybill.NewRegistry("shop")), services.Redis(b)
 	q := filledQueue{name: uniqueQueue(b), redis: connect(b, redisURL)}
 	config := hibiken.Config{
 		Queues: map[string]int{q.name: 1}, Concurrency: 100, TaskCheckInterval: checkInterval, LogLevel: hibiken.FatalLevel,

@@ -124,7 +124,7 @@ func (b *inspectBundle) countingInspector() (*asynq.Inspector, *statementCounter
 	client := connect(b, b.redisURL)
 	b.ok(client.Ping(b.Context()).Err())
 	client.AddHook(trips)
-	inspector, err := asynq.NewInspector(b.db.Open(waybill.NewRegistry()), connection{client})
+	inspector, err := asynq.NewInspector(b.db.Open(waybill.NewRegistry("shop")), connection{client})
 	b.ok(err)
 	return inspector, statements, trips
 }

@@ -39,7 +39,7 @@ func inspectStores(t *testing.T, test func(*inspectBundle)) {
 }
 
 func setupInspect(t *testing.T, db *stores.Database) *inspectBundle {
-	b := &inspectBundle{outboxBundle: setupWithoutStore(t, services.Redis(t)), store: db.Open(waybill.NewRegistry()), db: db}
+	b := &inspectBundle{outboxBundle: setupWithoutStore(t, services.Redis(t)), store: db.Open(waybill.NewRegistry("shop")), db: db}
 	b.config.Concurrency, b.config.ShutdownTimeout = 40, 100*time.Millisecond
 	b.config.RetryDelayFunc = func(int, error, *hibiken.Task) time.Duration { return 1000 * time.Hour }
 	b.handler = hibiken.HandlerFunc(b.handle)

@@ -16,7 +16,7 @@ import (
 func TestOnRunsAHandlerForAnEvent(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		asynq.On(reg, "order.placed", "email:receipt", func(_ context.Context, task *hibiken.Task) error {
 			if task.Type() != "email:receipt" || task.Headers()["tenant"] != "acme" {
 				t.Errorf("the task has type %s and headers %v", task.Type(), task.Headers())

@@ -20,7 +20,7 @@ func TestBudgetOfTheOutbox(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		services.RequireRedis(t) // miniredis would allocate in this process
 		meter, b := budget.New(t), setupWithoutStore(t, services.Redis(t))
-		st, err := postgres.Open(t.Context(), meter.Pool, waybill.NewRegistry())
+		st, err := postgres.Open(t.Context(), meter.Pool, waybill.NewRegistry("shop"))
 		b.must(err)
 		b.config = hibiken.Config{Queues: b.config.Queues, Concurrency: 10, LogLevel: hibiken.FatalLevel}
 		b.outbox = b.outboxOn(st, b.config)

@@ -152,7 +152,7 @@ func migratedPool(t *testing.T) *pgxpool.Pool {
 
 func storeOn(t *testing.T, pool *pgxpool.Pool) *postgres.Store {
 	t.Helper()
-	st, err := postgres.New(pool, waybill.NewRegistry(), postgres.Options{Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)})
+	st, err := postgres.New(pool, waybill.NewRegistry("shop"), postgres.Options{Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,7 @@ func FailedTask(failure waybill.Failure) (*asynq.TaskInfo, error) {
 // circle, because no failure event may have the name of its tasks.
 func checkOnFailure(reg *waybill.Registry, queues []string, event string) error {
 	const name = stored.OwnPrefix + "probe"
-	probe := waybill.NewRegistry()
+	probe := waybill.NewRegistry("probe")
 	probe.Add(waybill.Receiver{Key: name, Event: name, Run: needsHandler, Options: waybill.Options{OnFailure: event}})
 	if err := probe.Err(); err != nil {
 		return fmt.Errorf("asynq: %s", strings.TrimPrefix(err.Error(), `receiver "`+name+`": `))

@@ -29,7 +29,7 @@ func TestFailedTaskReachesAnAsynqHandler(t *testing.T) {
 		b := setupWithoutStore(t, services.Redis(t))
 		quiet := slog.New(slog.DiscardHandler)
 		var refunds diary
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		asynq.On(reg, "task.failed", "task:refund", func(_ context.Context, task *hibiken.Task) error {
 			var failure waybill.Failure
 			b.must(json.Unmarshal(task.Payload(), &failure))

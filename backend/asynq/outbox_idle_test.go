@@ -42,7 +42,7 @@ func startIdleProgram(t *testing.T, queues int) *idleProgram {
 	p.pool, err = pgxpool.NewWithConfig(t.Context(), config)
 	check(err)
 	t.Cleanup(p.pool.Close)
-	st, err := postgres.Open(t.Context(), p.pool, waybill.NewRegistry())
+	st, err := postgres.Open(t.Context(), p.pool, waybill.NewRegistry("shop"))
 	check(err)
 	redis := services.NewRedisClient(t, services.Redis(t))
 	server := hibiken.Config{Queues: map[string]int{}}

@@ -29,12 +29,12 @@ type leaseBundle struct {
 
 // startServer starts a server with a connection of its own.
 func (b *leaseBundle) startServer(options OutboxOptions) *memstore.Store {
-	outbox := waybill.NewRegistry()
+	outbox := waybill.NewRegistry("shop")
 	if _, err := declareQueues(outbox, []string{"default"}, options); err != nil {
 		b.Fatal(err)
 	}
 	declared := outbox.Receiver(stored.AsynqOutbox("default"))
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: "task", Event: "*", Run: b.run, Options: waybill.Options{Lease: declared.Lease, Timeout: declared.Timeout},
 	})

@@ -35,7 +35,7 @@ func TestOutboxStartsBeforeMigration(t *testing.T) {
 	db, err := sql.Open("postgres", url)
 	check(err)
 	defer db.Close()
-	st, err := postgres.NewFromURL(url, waybill.NewRegistry())
+	st, err := postgres.NewFromURL(url, waybill.NewRegistry("shop"))
 	check(err)
 	defer st.Close()
 	logger, log := logtest.New()

@@ -102,9 +102,9 @@ func testDefer(t *testing.T, db *stores.Database, f *waybill.Flow, task func(sho
 		calls.Add(1)
 		return nil
 	})
-	st := db.Open(waybill.NewRegistry())
+	st := db.Open(waybill.NewRegistry("shop"))
 	b.startProcess(st, f)
-	b.startProcess(db.Open(waybill.NewRegistry()), f)
+	b.startProcess(db.Open(waybill.NewRegistry("shop")), f)
 	enqueue := func(shop string) {
 		for range each {
 			b.enqueue(task(shop), hibiken.MaxRetry(0))

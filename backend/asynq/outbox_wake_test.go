@@ -30,7 +30,7 @@ func TestNewServerDoesNotWaitForItsPoll(t *testing.T) {
 		services.RequireRedis(t)
 		b := setupWithoutStore(t, services.Redis(t))
 		b.config.Queues["users"] = 1
-		b.must(b.openWith(db.Open(waybill.NewRegistry()), map[string]waybill.Flow{"users": {Ordered: true}}))
+		b.must(b.openWith(db.Open(waybill.NewRegistry("shop")), map[string]waybill.Flow{"users": {Ordered: true}}))
 		b.run(b.outbox)
 		var runs diary
 		b.mux.HandleFunc("a", func(_ context.Context, task *hibiken.Task) error {

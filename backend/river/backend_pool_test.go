@@ -30,7 +30,7 @@ func TestTheStoreAndRiverRefuseAPoolFromNew2(t *testing.T) {
 			t.Fatalf("got the error %v, want one with the remedy", err)
 		}
 	}
-	wantRefusal(postgres.New(pool, waybill.NewRegistry()))
-	wantRefusal(postgres.Open(t.Context(), pool, waybill.NewRegistry()))
+	wantRefusal(postgres.New(pool, waybill.NewRegistry("shop")))
+	wantRefusal(postgres.Open(t.Context(), pool, waybill.NewRegistry("shop")))
 	wantRefusal(river.Open(t.Context(), pool))
 }

@@ -53,7 +53,7 @@ func (b *testBundle) startWaybill(t *testing.T) (deliver func()) {
 	t.Helper()
 	type placed struct{}
 	var calls atomic.Int64
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[placed](reg, "order.placed")
 	waybill.On(reg, "mail", func(context.Context, placed) error {
 		calls.Add(1)

@@ -26,7 +26,7 @@ func (p *program) openOutbox(ctx context.Context) (err error) {
 	if o.redis, err = asynq.ParseRedisURI(p.queueOptions.URL); err != nil {
 		return errors.New("the URL of Redis is not valid")
 	}
-	if p.store, err = p.openStore(ctx, waybill.NewRegistry()); err != nil {
+	if p.store, err = p.openStore(ctx, waybill.NewRegistry("shop")); err != nil {
 		return err
 	}
 	flows := &waybillasynq.Flows{p.queueName(): {Limit: p.flow.Limit}}

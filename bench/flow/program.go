@@ -129,7 +129,7 @@ func (p *program) queueName() string { return p.options.Namespace + "-default" }
 
 // open returns a store whose receivers call receive.
 func (p *program) open(ctx context.Context, receive func(key string) error) (store.Store, error) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	options := waybill.Options{Flow: p.flow}
 	if p.onEach {

@@ -109,7 +109,7 @@ func (b bench) shareRate(ctx context.Context, p *program) (trial sharedTrial, er
 
 // serveMembers runs a worker and two relays for each member, while f runs.
 func (p *program) serveMembers(ctx context.Context, f func(context.Context, store.Store) error) error {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	flow := &waybill.Flow{SharedRate: "crm", Limit: waybill.Limit{Rate: sharedPerSecond}}
 	begin := func(_ context.Context, d *waybill.Delivery) error {
 		key, err := strconv.Unquote(string(d.Event.Payload))

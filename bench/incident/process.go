@@ -96,7 +96,7 @@ func (c config) run(ctx context.Context, out io.Writer) error {
 }
 
 func (c config) store(log *slog.Logger) wire.StoreOptions {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.AddLane(waybill.DefaultLane, waybill.LaneOptions{QueueLease: c.Burst.Lease})
 	reg.Add(waybill.Receiver{Key: name, Event: name, Options: waybill.Options{Lease: c.Burst.Lease},
 		Run: func(ctx context.Context, _ *waybill.Delivery) error {

@@ -55,9 +55,9 @@ func (db *database) createTables(ctx context.Context) (err error) {
 
 func (db *database) openStore(ctx context.Context) (store.Store, error) {
 	if db.pool != nil {
-		return postgres.Open(ctx, db.pool, waybill.NewRegistry())
+		return postgres.Open(ctx, db.pool, waybill.NewRegistry("shop"))
 	}
-	st, err := mysql.Open(ctx, db.address, waybill.NewRegistry())
+	st, err := mysql.Open(ctx, db.address, waybill.NewRegistry("shop"))
 	if err == nil {
 		db.cleanup.OnEnd(func(context.Context) error { return st.Close() })
 	}

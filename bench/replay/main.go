@@ -138,7 +138,7 @@ func (b *bench) deliver(ctx context.Context, slots int) (p99 time.Duration, hist
 	defer func() { err = errors.Join(err, cleanup.End()) }()
 	var began time.Time
 	ended := make(chan time.Duration, len(b.due))
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	waybill.On(reg, "work", func(ctx context.Context, j job) error {
 		wait := time.Since(began) - b.due[j.Index]

@@ -47,7 +47,7 @@ func TestSeveralDatabasesShareARedisCluster(t *testing.T) {
 		got[string(payload)]++
 		return nil
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "mail", Event: "placed", Run: func(_ context.Context, d *waybill.Delivery) error { return ran(d.Event.Payload) }})
 	var handler hibiken.Handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error { return ran(task.Payload()) })
 	redis := hibiken.RedisClusterClientOpt{Addrs: services.Addrs(cluster.Nodes), Password: cluster.Password, TLSConfig: cluster.TLS.Client}

@@ -68,7 +68,7 @@ func (b *bench) openKeys(ctx context.Context, cleanup *scratch.Cleanup, keys int
 	if err != nil {
 		return nil, nil, err
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "report", Event: keyEvent.Name, Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	waybill.EveryKey(reg, "report", func(string, time.Time) (waybill.Event, error) { return keyEvent, nil })
 	st, err := postgres.Open(ctx, d.pool, reg, d.options)

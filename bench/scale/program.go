@@ -55,7 +55,7 @@ func (t *times) add(to *[]float64, since time.Time) {
 
 func (d *database) open(ctx context.Context, t *times) (p *program, err error) {
 	p = &program{database: d, times: t}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for i := range d.receivers {
 		name := fmt.Sprintf("%s.%d", waybill.DefaultLane, i)
 		p.names = append(p.names, name)

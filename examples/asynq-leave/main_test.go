@@ -49,7 +49,7 @@ type testBundle struct {
 func setup(t *testing.T, db *stores.Database) *testBundle {
 	b := &testBundle{T: t, redis: must(asynq.ParseRedisURI(services.Redis(t)))}
 	b.queues = []string{services.Unique(t) + "-mail", services.Unique(t) + "-video"}
-	b.db, b.store = db, db.Open(waybill.NewRegistry())
+	b.db, b.store = db, db.Open(waybill.NewRegistry("shop"))
 	b.config = asynq.Config{
 		Queues: map[string]int{b.queues[0]: 1, b.queues[1]: 1}, Concurrency: 10, LogLevel: asynq.FatalLevel,
 		TaskCheckInterval: 20 * time.Millisecond,

@@ -33,7 +33,7 @@ func (b *testBundle) serve(handler asynq.HandlerFunc) (stop func()) {
 	config := b.config
 	config.ShutdownTimeout = 2 * time.Second
 	options := waybillasynq.OutboxOptions{Logger: slog.New(slog.DiscardHandler)}
-	outbox := must(waybillasynq.NewOutbox(b.db.Open(waybill.NewRegistry()), b.redis, config, options))
+	outbox := must(waybillasynq.NewOutbox(b.db.Open(waybill.NewRegistry("shop")), b.redis, config, options))
 	if err := outbox.Every("yearly", "@every 8760h", asynq.NewTask("work", nil), asynq.Queue(b.queues[0])); err != nil {
 		b.Fatal(err)
 	}

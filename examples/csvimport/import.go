@@ -32,7 +32,7 @@ type shop struct {
 }
 
 func (s *shop) receivers() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[RowUploaded](reg, "import.row")
 	waybill.Declare[ImportFinished](reg, "import.finished")
 	// The rows have a lane of their own, so that a large import doesn't delay anyone's mail.

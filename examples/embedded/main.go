@@ -47,7 +47,7 @@ func placeOrder(ctx context.Context, store *sqlite.Store, email string) error {
 
 // run serves the shop until ctx ends, and then waits for running receivers.
 func run(ctx context.Context, listener net.Listener, path string) error {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
 	store, err := sqlite.Open(ctx, path, reg, sqlite.Options{StandardTimes: true})

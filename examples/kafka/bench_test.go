@@ -86,7 +86,7 @@ func (b *testBundle) poll(kafka producer) time.Duration {
 // deliver measures from the start of bridge.Run until the last outcome is recorded.
 func (b *testBundle) deliver(kafka *distant) time.Duration {
 	must(0, moveUnsent(b.Context(), b.pool, b.store))
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareOutbox(reg, sharder(kafka), publisher(kafka))
 	ctx, stop := context.WithTimeout(b.Context(), time.Minute)
 	var running sync.WaitGroup
@@ -107,7 +107,7 @@ func (b *testBundle) deliver(kafka *distant) time.Duration {
 func BenchmarkShardLocks(b *testing.B) {
 	for _, shards := range []uint32{1 << 31, shards, 16} {
 		b.Run(fmt.Sprint("shards=", min(shards, 1000)), func(b *testing.B) {
-			ctx, bundle, reg := b.Context(), setup(b, clients[0]), waybill.NewRegistry()
+			ctx, bundle, reg := b.Context(), setup(b, clients[0]), waybill.NewRegistry("shop")
 			waybill.Declare[Message](reg, "kafka.message")
 			shard := waybill.KeyOf(func(m Message) string { return fmt.Sprint(crc32.ChecksumIEEE(m.Key) % shards) })
 			waybill.OnMany[Message](reg, "kafka.publish", nil, waybill.Options{Flow: &waybill.Flow{Key: shard, Ordered: true}})

@@ -61,7 +61,7 @@ func run(ctx context.Context) error {
 	if _, err := postgres.Migrate(ctx, pool); err != nil {
 		return err
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	switch *step {
 	case 1:
 		declareOutbox(reg, oldShard, inTurn(pool, kafka))

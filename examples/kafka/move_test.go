@@ -27,7 +27,7 @@ func TestMoveKeepsTheOrderDuringABackup(t *testing.T) {
 		config := must(pgxpool.ParseConfig(b.url))
 		config.ConnConfig.RuntimeParams["default_transaction_isolation"] = isolation
 		config.ConnConfig.RuntimeParams["lock_timeout"] = "1min"
-		pool, reg := must(pgxpool.NewWithConfig(b.Context(), config)), waybill.NewRegistry()
+		pool, reg := must(pgxpool.NewWithConfig(b.Context(), config)), waybill.NewRegistry("shop")
 		defer pool.Close()
 		declareOutbox(reg, oldShard, nil)
 		store := must(postgres.Open(b.Context(), pool, reg))

@@ -90,7 +90,7 @@ func withVersion(t *testing.T, client string, p program, test func(b *testBundle
 }
 
 func (b *testBundle) open(shard func(Message) string) *postgres.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareOutbox(reg, shard, nil)
 	return must(postgres.Open(b.Context(), b.pool, reg))
 }

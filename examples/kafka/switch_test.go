@@ -94,7 +94,7 @@ func TestSwitchInARollingDeploy(t *testing.T) {
 func TestTheSwitchRefusesAnotherNamespace(t *testing.T) {
 	t.Parallel()
 	b := setup(t, clients[0])
-	kafka, reg, options := must(connect(b.client, b.broker)), waybill.NewRegistry(), postgres.Options{Namespace: "shop"}
+	kafka, reg, options := must(connect(b.client, b.broker)), waybill.NewRegistry("shop"), postgres.Options{Namespace: "shop"}
 	defer kafka.Close()
 	declareOutbox(reg, sharder(kafka), inTurn(b.pool, kafka))
 	must(postgres.Migrate(b.Context(), b.pool, options))

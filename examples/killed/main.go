@@ -42,7 +42,7 @@ func main() {
 }
 
 func open(ctx context.Context, path string, report func(context.Context, ReportRequested) error) (*sqlite.Store, error) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[ReportRequested](reg, "report.requested")
 	waybill.On(reg, "report.build", report)
 	return sqlite.Open(ctx, path, reg)

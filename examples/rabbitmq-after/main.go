@@ -68,7 +68,7 @@ func run(ctx context.Context) error {
 	if _, err := postgres.Migrate(ctx, db); err != nil {
 		return err
 	}
-	store, err := postgres.Open(ctx, db, waybill.NewRegistry())
+	store, err := postgres.Open(ctx, db, waybill.NewRegistry("shop"))
 	if err != nil {
 		return err
 	}

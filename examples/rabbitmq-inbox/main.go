@@ -77,7 +77,7 @@ func run(ctx context.Context) error {
 	}
 
 	repository := bookings{postgres.NewDB(pool)}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.OnTx(reg, "order.book", func(ctx context.Context, _ pgx.Tx, order OrderPlaced) error {
 		return repository.add(ctx, order)

@@ -47,7 +47,7 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
 

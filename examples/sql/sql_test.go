@@ -210,7 +210,7 @@ func run(t *testing.T, program string, args ...string) {
 func expectOrder(t *testing.T, url string, want order, produce func()) {
 	t.Helper()
 	received := make(chan order, 10)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[order](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(_ context.Context, o order) error {
 		received <- o

@@ -68,7 +68,7 @@ func (all *Tenants) serve(ctx context.Context, name, databaseURL string, started
 		return err
 	}
 	defer t.Pool.Close()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	handler := all.Setup(t, reg)
 	if t.Store, err = postgres.New(t.Pool, reg, postgres.Options{Namespace: namespace, Logger: log}); err != nil {
 		return err

@@ -38,7 +38,7 @@ func setup(t *testing.T) *testBundle {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "shop.db")
-	st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry())
+	st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry("shop"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 func TestABusyLaneGetsAdviceForItsTimeout(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil },
 			Options: waybill.Options{Lease: 4 * time.Minute, Timeout: time.Hour},
@@ -59,7 +59,7 @@ func TestABusyLaneGetsAdviceForItsTimeout(t *testing.T) {
 		if r, got := advised(reg, since); r.Lease != 240 || r.Timeout != 3600 || !strings.Contains(got, "Timeout of at least 30s") {
 			t.Errorf("after a replay of two hours: %+v: %s", r, got)
 		}
-		if r, got := advised(waybill.NewRegistry(), since); r.Timeout != 0 || !strings.Contains(got, "Timeout of at least 30s") {
+		if r, got := advised(waybill.NewRegistry("shop"), since); r.Timeout != 0 || !strings.Contains(got, "Timeout of at least 30s") {
 			t.Errorf("without declarations: %+v: %s", r, got)
 		}
 	})

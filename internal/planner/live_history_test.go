@@ -24,7 +24,7 @@ import (
 func TestNoTimeoutIsShorterThanARunOfTheWeek(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		st, now := db.Open(reg), time.Now()
 		column, digest := ", target_digest", stores.Pick(db, map[string]string{"postgres": ", ''", "sqlite": ", x''", "mysql": ""})
@@ -67,7 +67,7 @@ func TestAHealthyLaneLacksNoWork(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		const events = 40
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[bookedEvent](reg, "booked")
 		quick := waybill.Options{MaxAttempts: 2}
 		once := func(key string, err error) {

@@ -124,7 +124,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 		if test.change != nil {
 			test.change(&test.lane)
 		}
-		question := questionOf("default", test.lane, waybill.NewRegistry(), time.Time{})
+		question := questionOf("default", test.lane, waybill.NewRegistry("shop"), time.Time{})
 		question.Within = test.within
 		r, err := fromAverages(question)
 		if err != nil {
@@ -141,7 +141,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 }
 
 func TestAdviceKeepsTheDefaultLeaseThatATeamHasChosen(t *testing.T) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.SetDefaultLease(100 * time.Second)
 	reg.Add(waybill.Receiver{Key: "mail", Event: "a", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	m := steady(time.Second, 0, time.Second)

@@ -45,7 +45,7 @@ type meter struct {
 var meteredReceivers = []string{"mail", "ship"}
 
 func newMeter(t *testing.T) meter {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, key := range meteredReceivers {
 		reg.Add(waybill.Receiver{Key: key, Event: "order", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	}

@@ -22,7 +22,7 @@ func ExampleStore_Fire() {
 	defer t.End()
 	ctx, dsn := context.Background(), services.MySQLDSN(t, services.MySQL(t)) // such as "shop:secret@tcp(db:3306)/shop"
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(context.Context, OrderPlaced) error { return nil })
 	if _, err := mysql.Migrate(ctx, dsn); err != nil {

@@ -18,7 +18,7 @@ func TestAnIdleProcessSendsFewStatements(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		run := func(context.Context, *waybill.Delivery) error { return nil }
 		ordered := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(key string) string { return key })}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "mail", Event: "order", Run: run})
 		reg.Add(waybill.Receiver{Key: "crm", Event: "order", Run: run, Options: waybill.Options{Subscribe: true, Flow: ordered}})
 		st, err := Open(t.Context(), services.MigratedMySQL(t, "waybill"), reg, Options{Configure: services.MySQLDialer(t)})

@@ -124,7 +124,7 @@ func (s *shop) produce(random *rand.Rand, event waybill.Envelope, newest *atomic
 }
 
 func (s *shop) deliver(ctx context.Context) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[order](reg, "order")
 	waybill.OnTx(reg, "mail", func(ctx context.Context, tx *sql.Tx, _ order) error {
 		_, err := tx.ExecContext(ctx, `INSERT INTO effect (event) VALUES (?)`, waybill.DeliveryFrom(ctx).Event.ID)

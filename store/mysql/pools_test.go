@@ -37,7 +37,7 @@ func TestOneLimitCoversAllConnections(t *testing.T) {
 				running += by
 				most = max(most, running)
 			}
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[order](reg, "order")
 			waybill.OnTx(reg, "book", func(ctx context.Context, tx *sql.Tx, _ order) error {
 				count(+1)
@@ -85,7 +85,7 @@ func TestAnIdleStoreDoesNotFillItsPool(t *testing.T) {
 	t.Parallel()
 	inShop(t, "ten calls", func(s *shop) {
 		w := &wire{}
-		s.watchStore(w, waybill.NewRegistry(), mysql.Options{})
+		s.watchStore(w, waybill.NewRegistry("shop"), mysql.Options{})
 		var calls sync.WaitGroup
 		for range 10 {
 			calls.Go(func() {
@@ -108,7 +108,7 @@ func TestSlowTransactionsDontStopAnotherLane(t *testing.T) {
 			type report struct{}
 			var reports, payments atomic.Int64
 			ctx, stop := context.WithCancel(s.ctx)
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[order](reg, "order")
 			waybill.Declare[report](reg, "report")
 			waybill.OnTx(reg, "pay", func(context.Context, *sql.Tx, order) error { payments.Add(1); return nil })
@@ -146,7 +146,7 @@ func TestLanesTakeTurnsOnTheOnlyConnection(t *testing.T) {
 			type report struct{}
 			ctx, stop := context.WithTimeout(s.ctx, c.wait)
 			defer stop()
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[order](reg, "order")
 			waybill.Declare[report](reg, "report")
 			var paid atomic.Bool
@@ -172,7 +172,7 @@ func TestLanesTakeTurnsOnTheOnlyConnection(t *testing.T) {
 func TestTheWaitForAConnectionLeavesARunItsLease(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[order](reg, "order")
 		waybill.OnTx(reg, "book", func(ctx context.Context, _ *sql.Tx, o order) error {
 			time.Sleep(o.Later)

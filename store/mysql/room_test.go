@@ -43,7 +43,7 @@ func (s *shop) startFleet(w *wire, processes, slots int) *fleet {
 	f := &fleet{shop: s, wire: w}
 	ctx, stop := context.WithCancel(s.ctx)
 	for range processes {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[order](reg, "order")
 		waybill.Declare[slowReport](reg, "report")
 		waybill.OnTx(reg, "pay", func(context.Context, *sql.Tx, order) error { f.payments.Add(1); return nil })

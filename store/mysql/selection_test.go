@@ -21,7 +21,7 @@ import (
 
 // crm returns the store of another service, with a receiver of orders.
 func (s *shop) crm(options waybill.Options) *mysql.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: "crm", Event: "order", Options: options, Run: func(context.Context, *waybill.Delivery) error { return nil },
 	})

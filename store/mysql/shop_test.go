@@ -34,7 +34,7 @@ type order struct {
 }
 
 func shopReceivers() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[order](reg, "order")
 	reg.Add(waybill.Receiver{
 		Key: "mail", Event: "order", Run: func(context.Context, *waybill.Delivery) error { return nil },

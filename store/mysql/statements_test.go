@@ -127,7 +127,7 @@ func TestRoundTrips(t *testing.T) {
 		"interpolateParams=true":  {"fire": 2, "new dedupe key": 5, "claim": 3, "take": 3, "ack": 2, "cancel": 19},
 	} {
 		inShop(t, option, func(s *shop) {
-			w, reg := &wire{}, waybill.NewRegistry()
+			w, reg := &wire{}, waybill.NewRegistry("shop")
 			waybill.Declare[plainEvent](reg, "order")
 			waybill.On(reg, "mail", func(context.Context, plainEvent) error { return nil })
 			s.watchStore(w, reg, mysql.Options{}, option)

@@ -142,7 +142,7 @@ SELECT e.id, CASE WHEN i < 2 THEN 'bulk.' || i ELSE ($1::text[])[CASE WHEN e.id 
        sha256(''), 5, now() - interval '1 minute' * (10 - i) + e.id * interval '1 microsecond', now()
   FROM e, generate_series(0, 2) AS i`, benchLane)
 	run(b, pool, "VACUUM ANALYZE waybill.delivery")
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, receiver := range receivers {
 		reg.Add(waybill.Receiver{Key: receiver, Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	}

@@ -58,7 +58,7 @@ CREATE CONSTRAINT TRIGGER record_write AFTER UPDATE OR DELETE ON waybill.deliver
 func TestOrderOfCommitsInAnotherNamespace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, pool, reg := t.Context(), setup(t, 2).pool, waybill.NewRegistry()
+		ctx, pool, reg := t.Context(), setup(t, 2).pool, waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: orderedReceiver, Event: "e",
 			Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		s, err := New(pool, reg, Options{Namespace: "shop"})

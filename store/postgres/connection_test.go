@@ -23,7 +23,7 @@ func TestOwnPoolNamesMistakesOfCopying(t *testing.T) {
 		"postgres://ann:secret@d\nb:x/app":          "line break",
 		"postgres://ann:[YOUR-PASSWORD]@db:x/app\n": "placeholder", // the line break at the end is no mistake
 	} {
-		if _, err := newOwnPool(url, waybill.NewRegistry()); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+		if _, err := newOwnPool(url, waybill.NewRegistry("shop")); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v, want %q and no password", url, err, want)
 		}
 	}

@@ -19,7 +19,7 @@ type OrderPlaced struct {
 }
 
 func receivers() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(context.Context, OrderPlaced) error { return nil })
 	return reg

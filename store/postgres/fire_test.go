@@ -241,7 +241,7 @@ func TestFireForManyTargets(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const n = 20_000
 		b := setup(t, 2)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[orderPlaced](reg, "order.placed")
 		waybill.OnEach(reg, "hook", func(ctx context.Context, event orderPlaced) (targets []waybill.Target, err error) {
 			rows, err := TxFrom(ctx).Query(ctx, "SELECT id FROM stock")

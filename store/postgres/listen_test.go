@@ -339,7 +339,7 @@ func TestWhatNotifies(t *testing.T) {
 		w.expect(t, "an event without receivers")
 		fire(b.open(b.pool, Options{PollOnly: true}), orderPlaced{1})
 		w.expect(t, "a store that sends none")
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[orderPlaced](reg, "order.placed")
 		waybill.On(reg, "later", func(context.Context, orderPlaced) error { return nil }, waybill.Options{Delay: time.Hour})
 		later, err := newStore(b.pool, reg)

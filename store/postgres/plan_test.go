@@ -31,7 +31,7 @@ var planLane = func() (receivers []string) {
 
 func newPlanStore(t testing.TB, pool *pgxpool.Pool, receivers ...string) *Store {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, receiver := range receivers {
 		reg.Add(waybill.Receiver{Key: receiver, Event: "filled",
 			Run: func(context.Context, *waybill.Delivery) error { return nil }})

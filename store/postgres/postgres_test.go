@@ -30,7 +30,7 @@ type orderPlaced struct{ ID int }
 
 // orders declares an event, with a plain receiver and one that writes to a table.
 func orders() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail", func(context.Context, orderPlaced) error { return nil }, waybill.Options{Lane: "mail", Lease: time.Minute})
 	waybill.OnTx(reg, "stock", func(ctx context.Context, tx pgx.Tx, event orderPlaced) error {
@@ -180,7 +180,7 @@ const waitingSQL = "SELECT count(*) FROM pg_stat_activity WHERE datname = curren
 func TestNewStoreRefusesWrongOptions(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t, "postgres://user@"+loopback.Closed()+"/none", 1)
-	broken := waybill.NewRegistry()
+	broken := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](broken, "")
 	for _, c := range []struct {
 		says    string

@@ -17,7 +17,7 @@ func TestReplayAfterAFailedStatement(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, 2)
 		b.fire(3)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[orderPlaced](reg, "order.placed")
 		targets := func(ctx context.Context, order orderPlaced) (targets []waybill.Target, err error) {
 			var share int

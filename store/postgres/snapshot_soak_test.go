@@ -26,7 +26,7 @@ func BenchmarkClaimsBesideAnOldSnapshot(b *testing.B) {
 	const length, edge = 4 * time.Minute, 20 * time.Second
 	pool := newPool(b, services.Postgres(b), 8)
 	migrate(b, pool)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	s, err := newStore(pool, reg)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 func TestOwnWorkWakesRelaysUnlessANotificationWill(t *testing.T) {
 	t.Parallel()
 	b := setup(t, 4)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: "a", Event: "a", Run: func(context.Context, *waybill.Delivery) error { return nil },
 		Options: waybill.Options{Flow: &waybill.Flow{Ordered: true, Key: func(*waybill.Registry, *waybill.Event) (string, error) { return "k", nil }}},

@@ -25,7 +25,7 @@ func BenchmarkCPU(b *testing.B) {
 	// shop adds an ordered receiver, one with a rate and a schedule, as the demo's shop has.
 	setup := func(b *testing.B, shop bool) (st *sqlite.Store, owed *sync.WaitGroup) {
 		owed = new(sync.WaitGroup)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[placed](reg, "placed")
 		add := func(event string, options waybill.Options) {
 			run := func(context.Context, *waybill.Delivery) error { owed.Done(); return nil }

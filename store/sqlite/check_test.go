@@ -15,7 +15,7 @@ func TestCheckTriesAWrite(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		path, worker := filepath.Join(t.TempDir(), "w.db"), ready.As(t.Context(), ready.Worker)
-		st, other := sqlitetest.File(t, path, waybill.NewRegistry()), sqlitetest.File(t, path, waybill.NewRegistry())
+		st, other := sqlitetest.File(t, path, waybill.NewRegistry("shop")), sqlitetest.File(t, path, waybill.NewRegistry("shop"))
 		must := func(err error) {
 			t.Helper()
 			if err != nil {

@@ -28,7 +28,7 @@ func init() {
 // openCounted returns a store with old rows of its receivers, in turn.
 func openCounted(t *testing.T, rows, receivers int, status string) (db *database, keys []string) {
 	t.Helper()
-	db, err := open(t.Context(), memory, waybill.NewRegistry(), nil)
+	db, err := open(t.Context(), memory, waybill.NewRegistry("shop"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,10 +26,10 @@ func TestOpenRefuses(t *testing.T) {
 		if err := os.WriteFile(notes, []byte(strings.Repeat("this is no database\n", 100)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		broken := waybill.NewRegistry()
+		broken := waybill.NewRegistry("shop")
 		broken.Add(waybill.Receiver{})
 		type reservation struct{ ID int }
-		extending := waybill.NewRegistry() // it would wait for the lock that its own transaction holds
+		extending := waybill.NewRegistry("shop") // it would wait for the lock that its own transaction holds
 		waybill.Declare[reservation](extending, "order.placed")
 		waybill.OnTx(extending, "stock.reserve", func(context.Context, *sql.Tx, reservation) error { return nil },
 			waybill.Options{Lease: time.Minute, Timeout: time.Hour})

@@ -18,7 +18,7 @@ func sendReceipt(context.Context, OrderPlaced) error { return nil }
 
 // openShop opens a database with a table of the application.
 func openShop(ctx context.Context) *sqlite.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
 	st, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true}) // a file's path, outside of tests

@@ -26,7 +26,7 @@ func TestOnlyTheOwnerCanReadNewFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		db, err := open(t.Context(), path, waybill.NewRegistry(), nil)
+		db, err := open(t.Context(), path, waybill.NewRegistry("shop"), nil)
 		if err != nil {
 			t.Fatal(err)
 		}

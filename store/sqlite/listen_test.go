@@ -145,7 +145,7 @@ func TestListenReportsThatItCannotWork(t *testing.T) {
 func TestNotifyAndItsInterval(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		reg, path := waybill.NewRegistry(), filepath.Join(t.TempDir(), "shop.db")
+		reg, path := waybill.NewRegistry("shop"), filepath.Join(t.TempDir(), "shop.db")
 		waybill.Declare[OrderPlaced](reg, "order.placed")
 		waybill.On(reg, "mail.receipt", sendReceipt)
 		st, other := sqlitetest.File(t, path, reg, sqlite.Options{NotifyInterval: time.Minute}), sqlitetest.File(t, path, reg)

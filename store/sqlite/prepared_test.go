@@ -35,7 +35,7 @@ func TestPreparedStatements(t *testing.T) {
 
 	setup := func(t *testing.T, path string) *testBundle {
 		t.Helper()
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		run := func(context.Context, *waybill.Delivery) error { return nil }
 		reg.Add(waybill.Receiver{Key: "plain", Event: "*", Run: run})
 		reg.Add(waybill.Receiver{Key: "ordered", Event: "*", Run: run, Options: waybill.Options{

@@ -50,7 +50,7 @@ func openFile(t testing.TB, path string, reg *waybill.Registry, opts ...sqlite.O
 
 // newRegistry declares one receiver of every event.
 func newRegistry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "plain", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	return reg
 }

@@ -21,7 +21,7 @@ func TestStandardTimes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for option, want := range map[bool]string{false: ofGo + " on no day", true: standard + " on 2026-12-29"} {
 			for _, path := range []string{":memory:", filepath.Join(t.TempDir(), "shop.db")} {
-				db := sqlitetest.File(t, path, waybill.NewRegistry(), sqlite.Options{StandardTimes: option}).DB()
+				db := sqlitetest.File(t, path, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: option}).DB()
 				var stored string
 				var read [3]time.Time
 				if _, err := db.Exec(`CREATE TABLE times (own datetime, of_go datetime, standard datetime)`); err != nil {

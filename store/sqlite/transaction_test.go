@@ -229,7 +229,7 @@ func TestTxFrom(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		type parcel struct{}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[parcel](reg, "parcel")
 		waybill.OnEach(reg, "track", func(ctx context.Context, _ parcel) (targets []waybill.Target, err error) {
 			var name string

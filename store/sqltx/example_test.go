@@ -15,7 +15,7 @@ type OrderPlaced struct{ ID int64 }
 
 func Example() {
 	ctx := context.Background()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	st, err := sqlite.Open(ctx, ":memory:", reg)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 func TestMessages(t *testing.T) {
 	t.Parallel()
-	ctx, st := t.Context(), waybilltest.SQLite(t, waybill.NewRegistry())
+	ctx, st := t.Context(), waybilltest.SQLite(t, waybill.NewRegistry("shop"))
 	outbox, err := amqp.NewOutbox(st, "amqp://unused.invalid")
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func ExampleMessages() {
 	t := examplet.New() // in a real test, t is the parameter
 	defer t.End()
 
-	st := waybilltest.SQLite(t, waybill.NewRegistry())
+	st := waybilltest.SQLite(t, waybill.NewRegistry("shop"))
 	outbox, err := amqp.NewOutbox(st, "amqp://localhost") // it never connects, because the test doesn't call Run
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,7 @@
 // Package asynqtest helps you test code that enqueues through the Asynq Outbox. It lists and runs the recorded tasks,
 // without a Redis server.
 //
-//	store := waybilltest.SQLite(t, waybill.NewRegistry())
+//	store := waybilltest.SQLite(t, waybill.NewRegistry("shop"))
 //	outbox, err := waybillasynq.NewOutbox(store, asynqtest.Redis(t), config)
 //	asynqtest.Serve(t, outbox, mux)
 //	placeOrder(t, outbox) // the code under test

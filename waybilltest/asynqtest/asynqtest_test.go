@@ -58,11 +58,11 @@ func onAllStores(t *testing.T, test func(*testBundle)) {
 	t.Parallel()
 	t.Run("SQLite", func(t *testing.T) {
 		t.Parallel()
-		test(setup(t, waybilltest.SQLite(t, waybill.NewRegistry())))
+		test(setup(t, waybilltest.SQLite(t, waybill.NewRegistry("shop"))))
 	})
 	t.Run("Use", func(t *testing.T) {
 		t.Parallel()
-		st, err := postgres.NewFromURL(services.Postgres(t), waybill.NewRegistry())
+		st, err := postgres.NewFromURL(services.Postgres(t), waybill.NewRegistry("shop"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -75,7 +75,7 @@ func onAllStores(t *testing.T, test func(*testBundle)) {
 	})
 	t.Run("UseMySQL", func(t *testing.T) {
 		t.Parallel()
-		st, err := mysql.Open(t.Context(), services.MigratedMySQL(t, "waybill"), waybill.NewRegistry())
+		st, err := mysql.Open(t.Context(), services.MigratedMySQL(t, "waybill"), waybill.NewRegistry("shop"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func onAllStores(t *testing.T, test func(*testBundle)) {
 	t.Run("PostgreSQL", func(t *testing.T) {
 		t.Parallel()
 		pool := services.Pool(t, services.Postgres(t))
-		st, tx := waybilltest.Postgres(t, pool, waybill.NewRegistry())
+		st, tx := waybilltest.Postgres(t, pool, waybill.NewRegistry("shop"))
 		b := setup(t, st)
 		b.mux.Use(func(next asynq.Handler) asynq.Handler { // handlers can use the test's transaction
 			return asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
@@ -219,7 +219,7 @@ func TestWrappedHandler(t *testing.T) {
 
 func TestConfigOfHandlerFor(t *testing.T) {
 	t.Parallel()
-	st, runs := waybilltest.SQLite(t, waybill.NewRegistry()), 0
+	st, runs := waybilltest.SQLite(t, waybill.NewRegistry("shop")), 0
 	outbox, err := waybillasynq.NewOutbox(st, asynqtest.Redis(t), asynq.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -244,7 +244,7 @@ func TestConfigOfHandlerFor(t *testing.T) {
 
 func TestTxOptional(t *testing.T) {
 	t.Parallel()
-	st := waybilltest.SQLite(t, waybill.NewRegistry())
+	st := waybilltest.SQLite(t, waybill.NewRegistry("shop"))
 	b := setup(t, st)
 	enqueue := func(ctx context.Context, client waybillasynq.Client, kind string) error {
 		_, err := client.EnqueueContext(ctx, asynq.NewTask(kind, nil))
@@ -290,7 +290,7 @@ func TestInspector(t *testing.T) {
 
 func TestHandlerIgnoresTimeout(t *testing.T) {
 	t.Parallel()
-	b := setup(t, waybilltest.SQLite(t, waybill.NewRegistry()))
+	b := setup(t, waybilltest.SQLite(t, waybill.NewRegistry("shop")))
 	b.mux.HandleFunc("blocks", func(context.Context, *asynq.Task) error { <-t.Context().Done(); return nil })
 	b.enqueue("blocks", asynq.Timeout(time.Second))
 	b.deliverAfter(0, waybilltest.Delivered{Retried: 1})

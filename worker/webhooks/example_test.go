@@ -42,7 +42,7 @@ func ExampleOn() {
 		}
 		return endpoint, nil
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	webhooks.On(reg, "webhooks", endpoints, lookup, webhooks.Options{
 		AllowNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, // only for this test server

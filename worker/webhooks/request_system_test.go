@@ -42,7 +42,7 @@ func listen(t *testing.T, handler http.HandlerFunc) (url string, connections *at
 // sendOnce runs a delivery of an event that has headers.
 func sendOnce(t *testing.T, endpoint Endpoint, options Options) error {
 	t.Helper()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[order](reg, "order.placed")
 	On(reg, "webhooks", endpointsOf, func(context.Context, string) (Endpoint, error) { return endpoint, nil }, options)
 	return waybilltest.Run(t, reg, "webhooks", waybill.Envelope{Event: order{N: 7}, Headers: map[string]string{

@@ -187,7 +187,7 @@ func TestOptionsKeepTheirOtherDefaults(t *testing.T) {
 		{&waybill.Flow{PerKey: waybill.Limit{Concurrency: 8}}, waybill.Limit{Concurrency: 8, Rate: 10, Per: time.Second}},
 		{&waybill.Flow{PerKey: waybill.Limit{Rate: 5, Per: time.Minute}}, waybill.Limit{Concurrency: 2, Rate: 5, Per: time.Minute}},
 	} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[order](reg, "order.placed")
 		On(reg, "webhooks", endpointsOf, nil, Options{Options: waybill.Options{Flow: c.flow}})
 		if err := reg.Err(); err != nil {

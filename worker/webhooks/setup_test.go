@@ -80,7 +80,7 @@ func (b *testBundle) open() {
 	lookup := func(_ context.Context, id string) (Endpoint, error) {
 		return Endpoint{URL: "https://customer.example/" + id, Secrets: []string{secret}}, b.lookupErr(id)
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[order](reg, "order.placed")
 	b.receiver = &receiver{lookup: lookup, options: b.options.withDefaults(), transport: b}
 	register(reg, "webhooks", endpointsOf, b.receiver)

@@ -35,7 +35,7 @@ func BenchmarkScrape(b *testing.B) {
 }
 
 func benchmarkScrape(b *testing.B, kind stores.Kind, fill func(*testing.B, stores.Store, services.RedisClient)) {
-	st, redis := kind.New(b, shared).Open(waybill.NewRegistry()), services.NewRedisClient(b, services.OwnRedis(b).URL)
+	st, redis := kind.New(b, shared).Open(waybill.NewRegistry("shop")), services.NewRedisClient(b, services.OwnRedis(b).URL)
 	fill(b, st, redis)
 	inspector, err := waybillasynq.NewInspector(st, redis)
 	must(b, err)

@@ -53,7 +53,7 @@ type testBundle struct {
 
 func setup(t *testing.T, db *stores.Database) *testBundle {
 	services.RequireRedis(t)
-	b := &testBundle{T: t, store: db.Open(waybill.NewRegistry()), redis: services.NewRedisClient(t, services.Redis(t))}
+	b := &testBundle{T: t, store: db.Open(waybill.NewRegistry("shop")), redis: services.NewRedisClient(t, services.Redis(t))}
 	b.plain = asynq.NewClientFromRedisClient(b.redis.Client)
 	inspector, err := waybillasynq.NewInspector(b.store, b.redis)
 	must(b, err)

@@ -51,7 +51,7 @@ var log = slog.New(slog.DiscardHandler)
 
 func (r *run) openLane(ctx context.Context, q Queue) (l *lane, err error) {
 	l = &lane{run: r, receive: func(*waybill.Delivery) error { return nil }}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: name, Event: name, Run: func(_ context.Context, d *waybill.Delivery) error { return l.receive(d) }})
 	if q == SQLite {
 		l.store, err = r.openSQLite(ctx, reg)

@@ -38,7 +38,7 @@ func (m member) queueOptions() wire.QueueOptions {
 }
 
 func (m member) registry(handle handler) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	var options waybill.Options
 	if m.Keyed {
 		options.Flow = &waybill.Flow{Key: waybill.KeyOf(func(j sleeper) string { return j.Key })}

@@ -57,7 +57,7 @@ func openAsynqOutbox(ctx context.Context, e *Env, wakes bool) (Instance, error) 
 	if err != nil {
 		return Instance{}, err
 	}
-	st, err := e.OpenStore(ctx, waybill.NewRegistry())
+	st, err := e.OpenStore(ctx, waybill.NewRegistry("shop"))
 	if err != nil {
 		return Instance{}, err
 	}
@@ -106,7 +106,7 @@ func (e *Env) NewComposer(ctx context.Context) (*Composer, error) {
 	if err != nil {
 		return nil, err
 	}
-	st, err := e.OpenStore(ctx, waybill.NewRegistry())
+	st, err := e.OpenStore(ctx, waybill.NewRegistry("shop"))
 	if err != nil {
 		return nil, err
 	}

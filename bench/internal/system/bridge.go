@@ -42,7 +42,7 @@ var RabbitLane = System{Name: "waybill-rabbitmq", Open: func(ctx context.Context
 
 // PlainSQL writes the two rows of Fire with the simplest statement. It runs no jobs.
 var PlainSQL = System{Name: "plain-sql", Open: func(ctx context.Context, e *Env) (Instance, error) {
-	_, err := e.OpenStore(ctx, waybill.NewRegistry())
+	_, err := e.OpenStore(ctx, waybill.NewRegistry("shop"))
 	insert := fmt.Sprintf(`
 		WITH e AS (INSERT INTO %[1]s.event (name, version, payload) VALUES ('order', 1, $1) RETURNING id)
 		INSERT INTO %[1]s.delivery (event_id, receiver, target_digest, max_attempts, available_at, due_at)
@@ -54,7 +54,7 @@ var PlainSQL = System{Name: "plain-sql", Open: func(ctx context.Context, e *Env)
 }}
 
 func openBridge(ctx context.Context, e *Env, queueURL string) (Instance, error) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[Order](reg, Order{}.Kind())
 	var options waybill.Options
 	if e.Ordered {

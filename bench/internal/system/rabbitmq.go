@@ -19,7 +19,7 @@ var RabbitOutbox = System{Name: "waybill-outbox", Open: func(ctx context.Context
 	if err := e.Subscribe(); err != nil {
 		return Instance{}, err
 	}
-	st, err := e.OpenStore(ctx, waybill.NewRegistry())
+	st, err := e.OpenStore(ctx, waybill.NewRegistry("shop"))
 	if err != nil {
 		return Instance{}, err
 	}

@@ -41,7 +41,7 @@ const (
 
 // registry declares four receivers for all events.
 func (d *demo) registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	add := func(receiver waybill.Receiver, run func(d *waybill.Delivery) error) {
 		receiver.Event = "*"
 		receiver.Lease = lease

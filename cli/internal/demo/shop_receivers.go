@@ -78,7 +78,7 @@ var usualRun = map[string]time.Duration{
 }
 
 func (s *shop) registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	waybill.Declare[orderPaid](reg, "order.paid")
 	waybill.Declare[orderShipped](reg, "order.shipped")

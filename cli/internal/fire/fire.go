@@ -37,7 +37,7 @@ func (e Event) Envelope() waybill.Envelope {
 // Check returns why a store would refuse the event. It uses a registry without receivers, because their
 // Targets functions may need the transaction.
 func (e Event) Check() error {
-	_, err := waybill.NewRegistry().Plan(context.Background(), e.Envelope())
+	_, err := waybill.NewRegistry("").Plan(context.Background(), e.Envelope())
 	return err
 }
 

@@ -29,7 +29,7 @@ func TestALongDeliveryDoesNotDelayReconnecting(t *testing.T) {
 	type job struct{ Long bool }
 	var started atomic.Int64
 	finish := make(chan struct{})
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	waybill.On(reg, "work", func(ctx context.Context, j job) error {
 		started.Add(1)

@@ -31,7 +31,7 @@ func main() {
 }
 
 func run(ctx context.Context, email string) error {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 
 	pool, err := pgxpool.New(ctx, os.Getenv("DATABASE_URL"))

@@ -39,7 +39,7 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt, waybill.Options{Subscribe: true, Lane: "mail"})
 

@@ -47,7 +47,7 @@ func TestEachQueueIsCheckedForItsRoles(t *testing.T) {
 			err:     refused,
 		},
 	} {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.AddLane("empty", waybill.LaneOptions{Queue: "empty"})
 		for _, lane := range []string{"a", "b", "c", "inside"} {
 			reg.AddLane(lane, waybill.LaneOptions{Queue: lane})

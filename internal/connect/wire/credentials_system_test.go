@@ -58,7 +58,7 @@ func TestNewConnectionsUseTheCurrentCredentials(t *testing.T) {
 	pool, err := openPool(ctx, address, "command", 1)
 	must(err)
 	defer pool.Close()
-	st, err := postgres.NewFromURL(address, waybill.NewRegistry())
+	st, err := postgres.NewFromURL(address, waybill.NewRegistry("shop"))
 	must(err)
 	defer st.Close()
 	must(st.Check(ctx))

@@ -81,7 +81,7 @@ func checkStore(t *testing.T, options StoreOptions) {
 			t.Fatalf("Migrate = %v, %v, want %v", changed, err, want)
 		}
 	}
-	options.Registry = waybill.NewRegistry()
+	options.Registry = waybill.NewRegistry("shop")
 	options.Registry.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	st, closeStore, err := OpenStore(t.Context(), options)
 	if err != nil {

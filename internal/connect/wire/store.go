@@ -54,7 +54,7 @@ func (o *StoreOptions) database() (database, error) {
 // close it.
 func OpenStore(ctx context.Context, o StoreOptions) (st store.Store, closeStore func(), err error) {
 	if o.Registry == nil {
-		o.Registry = waybill.NewRegistry()
+		o.Registry = waybill.NewRegistry("")
 	}
 	db, err := o.database()
 	if err != nil {

@@ -47,7 +47,7 @@ func migrateSQLite(ctx context.Context, o StoreOptions) (changed bool, err error
 	if err != nil {
 		return false, err
 	}
-	opened, err := sqlite.Open(ctx, path, waybill.NewRegistry(), o.sqlite())
+	opened, err := sqlite.Open(ctx, path, waybill.NewRegistry(""), o.sqlite())
 	if err != nil {
 		return false, err
 	}

@@ -19,7 +19,7 @@ import (
 func TestProbesAmongManySnoozedDeliveries(t *testing.T) {
 	const snoozed = 3000
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		ctx, reg := t.Context(), waybill.NewRegistry()
+		ctx, reg := t.Context(), waybill.NewRegistry("shop")
 		must := func(_ any, err error) {
 			t.Helper()
 			if err != nil {

@@ -19,7 +19,7 @@ import (
 
 func TestOneSuccessWakesALargeBacklog(t *testing.T) {
 	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
-		ctx, reg, backlog := t.Context(), waybill.NewRegistry(), soak.Size(2000, 100_000)
+		ctx, reg, backlog := t.Context(), waybill.NewRegistry("shop"), soak.Size(2000, 100_000)
 		must := func(_ any, err error) {
 			t.Helper()
 			if err != nil {

@@ -23,7 +23,7 @@ func TestRefusedWritesAffectOnlyThemselves(t *testing.T) {
 	t.Parallel()
 	const refused = `new.answer = 'text' OR new.delivery_id = 2 AND new.outcome = 'succeeded' OR new.delivery_id = 3`
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		ctx, st := t.Context(), db.Open(reg)
 		want := []waybill.Status{waybill.Succeeded, waybill.Failed, waybill.Running, waybill.Succeeded, waybill.Pending}

@@ -30,6 +30,7 @@ type following struct {
 	OccurredAt    time.Time         `json:"occurred_at,omitzero"`
 	CorrelationID string            `json:"correlation_id,omitempty"`
 	CausationID   int64             `json:"causation_id,omitempty"`
+	Service       string            `json:"service,omitempty"`
 	DedupeKey     string            `json:"dedupe_key,omitempty"`
 	Keep          time.Duration     `json:"keep,omitempty"`
 	DueAt         time.Time         `json:"due_at,omitzero"`
@@ -75,7 +76,7 @@ func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name st
 	next := following{
 		Name: event.Name, Version: event.Version, Payload: string(event.Payload), Headers: event.Headers,
 		OccurredAt: event.OccurredAt, CorrelationID: event.CorrelationID, CausationID: event.CausationID,
-		DedupeKey: plan.DedupeKey, Keep: plan.Keep, DueAt: plan.DueAt, Suppressed: plan.Suppressed,
+		Service: plan.Service, DedupeKey: plan.DedupeKey, Keep: plan.Keep, DueAt: plan.DueAt, Suppressed: plan.Suppressed,
 	}
 	if getsResult {
 		next.Payload = ""
@@ -108,7 +109,7 @@ func (f following) plan(result Result) waybill.Plan {
 	maps.Copy(event.Headers, f.Headers)
 	result.addTo(event.Headers)
 
-	plan := waybill.Plan{Event: event, DedupeKey: f.DedupeKey, Keep: f.Keep, DueAt: f.DueAt, Suppressed: f.Suppressed}
+	plan := waybill.Plan{Event: event, Service: f.Service, DedupeKey: f.DedupeKey, Keep: f.Keep, DueAt: f.DueAt, Suppressed: f.Suppressed}
 	for _, d := range f.Deliveries {
 		plan.Deliveries = append(plan.Deliveries, waybill.PlannedDelivery{
 			Receiver: d.Receiver, Target: d.Target, MaxAttempts: d.MaxAttempts,

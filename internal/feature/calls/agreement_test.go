@@ -300,7 +300,7 @@ func TestExceptAfterTheReceiverHasChangedItsSlice(t *testing.T) {
 		},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
-			b, reg := &testBundle{t: t}, waybill.NewRegistry()
+			b, reg := &testBundle{t: t}, waybill.NewRegistry("shop")
 			var stored ledger
 			waybill.Declare[change](reg, "change")
 			waybill.OnMany(reg, "index", func(ctx context.Context, all []change) error {

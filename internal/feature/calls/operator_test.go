@@ -125,7 +125,7 @@ func TestPauseRetryLimitAndBatch(t *testing.T) {
 func TestReplaysAndSubscriptionsGather(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		db, reg := stores.SQLite(t, stores.Options{Shared: true}), waybill.NewRegistry()
+		db, reg := stores.SQLite(t, stores.Options{Shared: true}), waybill.NewRegistry("shop")
 		waybill.Declare[change](reg, "change")
 		producer := db.Open(reg)
 		old := must(producer.FireAll(t.Context(), changes("ab")...))

@@ -37,7 +37,7 @@ type testBundle struct {
 }
 
 func setup(t *testing.T, db *stores.Database, options waybill.Options, run answer) *testBundle {
-	b, reg := &testBundle{t: t}, waybill.NewRegistry()
+	b, reg := &testBundle{t: t}, waybill.NewRegistry("shop")
 	waybill.Declare[change](reg, "change")
 	waybill.OnMany(reg, "index", func(ctx context.Context, changes []change) error {
 		names := ""

@@ -302,7 +302,7 @@ func TestTheStatusDoesNotBlameThrottlingForErrors(t *testing.T) {
 func TestABacklogFromBeforeOnManyGathers(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		before := waybill.NewRegistry()
+		before := waybill.NewRegistry("shop")
 		waybill.Declare[change](before, "change")
 		waybill.On(before, "index", func(context.Context, change) error { return nil })
 		var events []any
@@ -337,7 +337,7 @@ func TestADeliveryThatHasRunKeepsItsIdempotencyKey(t *testing.T) {
 				t.Errorf("delivery %d has a new idempotency key", d.ID)
 			}
 		}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[change](reg, "change")
 		waybill.On(reg, "index", func(ctx context.Context, c change) error {
 			if check(waybill.DeliveryFrom(ctx)); c.Name == "f" {

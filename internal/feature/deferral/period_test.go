@@ -14,7 +14,7 @@ import (
 func TestLastRunOfADeliveryThatIsGone(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		last, err := deferral.TableOf(db.Open(waybill.NewRegistry())).LastRun(t.Context(), 7)
+		last, err := deferral.TableOf(db.Open(waybill.NewRegistry("shop"))).LastRun(t.Context(), 7)
 		if !errors.Is(err, sql.ErrNoRows) {
 			t.Errorf("got %+v, %v", last, err)
 		}

@@ -17,7 +17,7 @@ func TestAnOutageBeginsAfterTheLastSuccess(t *testing.T) {
 	deferral.RecentAttempts = 30
 	t.Cleanup(func() { deferral.RecentAttempts = usual })
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		ctx, reg := t.Context(), waybill.NewRegistry()
+		ctx, reg := t.Context(), waybill.NewRegistry("shop")
 		must := func(_ any, err error) {
 			t.Helper()
 			if err != nil {

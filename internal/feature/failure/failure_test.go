@@ -82,7 +82,7 @@ func TestEachWayToFailedFiresOneEvent(t *testing.T) {
 
 func TestEventDescribesTheFailure(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
-		b.reg = waybill.NewRegistry()
+		b.reg = waybill.NewRegistry("shop")
 		waybill.Declare[ParcelFailed](b.reg, "parcel.failed")
 		waybill.Declare[Parcel](b.reg, "parcel.packed", waybill.EventOptions{
 			Version: 2,

@@ -46,7 +46,7 @@ func onEachStore(t *testing.T, test func(*testBundle)) {
 }
 
 func setup(t *testing.T, db *stores.Database) *testBundle {
-	b := &testBundle{T: t, db: db, reg: waybill.NewRegistry()}
+	b := &testBundle{T: t, db: db, reg: waybill.NewRegistry("shop")}
 	waybill.Declare[Parcel](b.reg, "parcel.packed")
 	waybill.Declare[ParcelFailed](b.reg, "parcel.failed")
 	return b

@@ -22,7 +22,7 @@ func BenchmarkCheck(b *testing.B) {
 		for _, size := range []struct{ receivers, perEvent int }{{1, 1}, {200, 1}, {200, 200}} {
 			b.Run(fmt.Sprintf("%s/receivers=%d/per-event=%d", kind.Name, size.receivers, size.perEvent), func(b *testing.B) {
 				names := size.receivers / size.perEvent
-				reg := waybill.NewRegistry()
+				reg := waybill.NewRegistry("shop")
 				var keys []string
 				for i := range size.receivers {
 					keys = append(keys, fmt.Sprint("receiver", i))

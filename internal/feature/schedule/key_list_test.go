@@ -16,7 +16,7 @@ import (
 func TestSQLiteListsKeysFromItsIndexes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		db := sqlitetest.Memory(t, waybill.NewRegistry()).DB()
+		db := sqlitetest.Memory(t, waybill.NewRegistry("shop")).DB()
 		const (
 			failing = `waybill_schedule_key_failing \(schedule=\?\)`
 			due     = `waybill_schedule_key_due \(schedule=\? AND try_at<\?\)`

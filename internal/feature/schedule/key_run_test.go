@@ -19,7 +19,7 @@ import (
 func tickOfKey(_ string, at time.Time) (waybill.Event, error) { return tick(at), nil }
 
 func (b *testBundle) storeWithKeys(event func(string, time.Time) (waybill.Event, error)) store.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.EveryKey(reg, "report", event)
 	return b.store(reg)
 }

@@ -17,7 +17,7 @@ import (
 
 // otherReceivers makes Fire choose each of its statements.
 func otherReceivers() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	run := func(context.Context, *waybill.Delivery) error { return nil }
 	reg.Add(waybill.Receiver{Key: "other", Event: "job", Run: run,
 		Targets: func(_ context.Context, e *waybill.Event) (all []waybill.Target, _ error) {
@@ -84,7 +84,7 @@ func TestPatternsMatchAsInTheRegistry(t *testing.T) {
 			return text.String()
 		}
 		parts := []string{"a", "A", "%", "_", `\`, "[", "?", `"`, "é", stored.OwnPrefix, "action"}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		patterns := []string{"*", "waybill.*", "w*", stored.ActionEvent}
 		for len(patterns) < 30 {
 			if pattern := name(append(parts, "*", "*", "*")...); stored.Subscribable(pattern) {

@@ -19,7 +19,7 @@ import (
 
 // release declares a version of the event, and an ordered subscriber.
 func (b *testBundle) release(version int) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job", waybill.EventOptions{Version: version})
 	run := b.crm().Receiver("crm").Run
 	waybill.On(reg, "crm", func(ctx context.Context, _ job) error { return run(ctx, waybill.DeliveryFrom(ctx)) },

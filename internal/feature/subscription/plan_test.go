@@ -23,7 +23,7 @@ import (
 func TestDeliveriesAreThoseOfFire(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		later := time.Now().Add(48 * time.Hour).Truncate(time.Second)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		upgrade := func(json.RawMessage, int) (json.RawMessage, error) { return []byte(`{"Name":"new1"}`), nil }
 		waybill.Declare[job](reg, "job", waybill.EventOptions{Version: 2, Upgrade: upgrade})
 		options := waybill.Options{Subscribe: true, Delay: 3 * time.Hour, MaxAttempts: 4}
@@ -108,7 +108,7 @@ func TestOrderHoldsBesideStoppedPlannersAndReplays(t *testing.T) {
 func TestAPlaceholderThatFailsDelaysNoOther(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		var mended atomic.Bool
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[job](reg, "job")
 		waybill.OnEach(reg, "crm", func(_ context.Context, j job) ([]waybill.Target, error) {
 			switch {

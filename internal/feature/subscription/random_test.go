@@ -80,12 +80,12 @@ func TestRandomDeploysChangeNothingForSubscribers(t *testing.T) {
 func newShop(b *testBundle, seed uint64) *shop {
 	s := &shop{testBundle: b, random: rand.New(rand.NewPCG(seed, 44)), onKey: func() {}}
 	s.releases, s.seen = map[string][]store.Store{}, map[string][]string{}
-	twins := waybill.NewRegistry()
+	twins := waybill.NewRegistry("shop")
 	waybill.Declare[twinJob](twins, "twin")
 	for _, service := range shopServices {
 		declareIn[twinJob](s, twins, "twin."+service, service, false)
 		for version := 1; version <= 2; version++ {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[job](reg, "job", waybill.EventOptions{Version: version})
 			declareIn[job](s, reg, service, service, true)
 			s.releases[service] = append(s.releases[service], b.start(reg))

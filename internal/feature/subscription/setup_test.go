@@ -51,7 +51,7 @@ func onEachStore(t *testing.T, test func(*testBundle)) {
 func onPostgres(t *testing.T) *testBundle { return setup(t, stores.Postgres(t, testDatabase)) }
 
 func setup(t *testing.T, db *stores.Database) *testBundle {
-	return &testBundle{T: t, db: db, api: db.Open(waybill.NewRegistry())}
+	return &testBundle{T: t, db: db, api: db.Open(waybill.NewRegistry("shop"))}
 }
 
 func must[T any](value T, err error) func(*testing.T) T {
@@ -83,7 +83,7 @@ func (b *testBundle) crm(changes ...func(*waybill.Receiver)) *waybill.Registry {
 	for _, change := range changes {
 		change(&receiver)
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(receiver)
 	return reg
 }

@@ -12,7 +12,7 @@ import (
 
 // oneAtATime has a receiver that runs one delivery of each key at a time.
 func oneAtATime(name string, ordered bool) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	f := &waybill.Flow{Key: byLetters, Ordered: ordered, PerKey: waybill.Limit{Concurrency: 1}}
 	waybill.On(reg, name, func(context.Context, job) error { return nil }, waybill.Options{Flow: f})

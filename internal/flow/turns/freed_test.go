@@ -15,7 +15,7 @@ import (
 
 // withReminder has an ordered receiver for which a1 is due tomorrow.
 func withReminder() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
 		target := waybill.Target{Name: j.Name[:1]}

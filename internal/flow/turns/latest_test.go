@@ -47,7 +47,7 @@ func (b *testBundle) runAgain(name string) {
 }
 
 func (b *testBundle) withoutReceiver() *testBundle {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	return b.process(reg)
 }
@@ -334,7 +334,7 @@ func TestPlaceholderThatIsPlannedLateIsReplaced(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onEachStore(t, waybill.NewRegistry(), func(b *testBundle) {
+			onEachStore(t, waybill.NewRegistry("shop"), func(b *testBundle) {
 				broken := true
 				key := waybill.KeyOf(func(j job) string {
 					if broken && j.Name != "a2" {
@@ -367,7 +367,7 @@ func TestPlaceholderThatIsPlannedLateIsReplaced(t *testing.T) {
 
 func TestOnlyADelayIsInherited(t *testing.T) {
 	tomorrow := bubble.Start.Add(24 * time.Hour)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
 		dueAt := map[string]time.Time{"a2": tomorrow}

@@ -137,8 +137,8 @@ func TestHeldDeliveriesLookPending(t *testing.T) {
 }
 
 func TestReplayAndBacklogAreOrdered(t *testing.T) {
-	onEachStore(t, waybill.NewRegistry(), func(b *testBundle) {
-		reg := waybill.NewRegistry()
+	onEachStore(t, waybill.NewRegistry("shop"), func(b *testBundle) {
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[job](reg, "job")
 		b.process(reg).fire(series("a", 1, 1500) + " b1")
 		b = b.process(ordered())
@@ -151,7 +151,7 @@ func TestReplayAndBacklogAreOrdered(t *testing.T) {
 }
 
 func TestUniqueKeysKeepTheOrderOfOneCall(t *testing.T) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: "a", UniqueKeys: []string{j.Name}}}, nil

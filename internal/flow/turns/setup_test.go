@@ -28,7 +28,7 @@ const receiver = "crm"
 
 // declare returns a registry with one receiver.
 func declare(options waybill.Options) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	waybill.On(reg, receiver, func(context.Context, job) error { return nil }, options)
 	return reg
@@ -40,7 +40,7 @@ func ordered() *waybill.Registry { return with(waybill.Flow{Key: byLetters, Orde
 
 // withTargets has a receiver of OnEach without a flow.
 func withTargets() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[job](reg, "job")
 	waybill.OnEach(reg, receiver, func(_ context.Context, j job) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: strings.TrimRight(j.Name, "0123456789")}}, nil

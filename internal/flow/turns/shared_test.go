@@ -39,7 +39,7 @@ func byPayload(_ *waybill.Registry, e *waybill.Event) (string, error) {
 }
 
 func (m members) registry(options ...func(*waybill.Options)) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for name, f := range m {
 		r := waybill.Receiver{Key: name, Event: name, Run: func(context.Context, *waybill.Delivery) error { return nil }}
 		if r.Lane = name; f.Key != nil || f.Limit != (waybill.Limit{}) {

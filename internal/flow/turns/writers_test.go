@@ -17,7 +17,7 @@ import (
 func TestOrderHoldsForEachWriter(t *testing.T) {
 	onEachStore(t, ordered(), func(b *testBundle) {
 		ctx := b.Context()
-		undeclared := waybill.NewRegistry()
+		undeclared := waybill.NewRegistry("shop")
 		waybill.Declare[job](undeclared, "job")
 		outside := b.process(undeclared) // like a command without a receivers file
 		b.claims("")

@@ -92,7 +92,7 @@ type testBundle struct {
 const week = 7 * 24 * 3600
 
 func setup(db *stores.Database) *testBundle {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	return &testBundle{db: db, store: db.Open(reg), start: time.Now().Add(-coverage.Week), tally: map[int]int{}}
 }

@@ -38,7 +38,7 @@ type recordedRun struct {
 }
 
 func newRecordedWeek(db *stores.Database) *recordedWeek {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.AddLane("other", waybill.LaneOptions{})
 	for _, key := range []string{"mail", "report", "other"} {
 		receiver := waybill.Receiver{Key: key, Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }}

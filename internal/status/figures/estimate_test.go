@@ -39,7 +39,7 @@ var (
 )
 
 func openBacklog(t *testing.T, db *stores.Database, seed int) *backlog {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	run := func(context.Context, *waybill.Delivery) error { return nil }
 	flow := waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(key string) string { return key })}
 	reg.Add(waybill.Receiver{Key: "plain", Event: "a", Run: run})

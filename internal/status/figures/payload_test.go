@@ -18,7 +18,7 @@ import (
 )
 
 func oneReceiver() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "a", Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	return reg
 }

@@ -119,7 +119,7 @@ func (m *model) read(t *testing.T, second, after int) *Receiver {
 
 // emptyStore answers what a model doesn't. Many models can share it.
 func emptyStore(t *testing.T) store.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "a", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	return memstore.New(t, reg)
 }

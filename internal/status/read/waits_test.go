@@ -13,7 +13,7 @@ import (
 // The key's row can be gone by the time that the status asks for its name, as it is in this empty store.
 func TestWaitingInOrderWithoutTheNameOfAKey(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		flows := flowrows.TableOf(sqlitetest.Memory(t, waybill.NewRegistry()))
+		flows := flowrows.TableOf(sqlitetest.Memory(t, waybill.NewRegistry("shop")))
 		for _, c := range []struct {
 			deliveries, keys int64
 			keyed            bool

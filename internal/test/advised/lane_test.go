@@ -47,7 +47,7 @@ func newLane(t *testing.T, s *scenario) *lane {
 		scenario: s, t: t, queue: make(sharedQueue, 10*len(s.jobs)),
 		waits: map[int]time.Duration{}, ran: map[int]bool{}, done: map[int]bool{},
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	l.declare(reg)
 	l.store = sqlitetest.Memory(t, reg, sqlite.Options{NotifyInterval: time.Hour, Namespace: s.namespace})
 	return l

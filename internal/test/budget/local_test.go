@@ -23,7 +23,7 @@ func TestBudgetOfLocal(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		type order struct{ Note string }
 		var ran atomic.Int64
-		meter, reg := budget.New(t), waybill.NewRegistry()
+		meter, reg := budget.New(t), waybill.NewRegistry("shop")
 		waybill.Declare[order](reg, "order")
 		waybill.On(reg, "job", func(context.Context, order) error { ran.Add(1); return nil })
 		st, err := postgres.Open(t.Context(), meter.Pool, reg)

@@ -24,7 +24,7 @@ var silent = slog.New(slog.DiscardHandler)
 
 func openStore(t *testing.T) *sqlite.Store {
 	t.Helper()
-	st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "waybill.db"), waybill.NewRegistry(), sqlite.Options{Logger: silent})
+	st, err := sqlite.Open(t.Context(), filepath.Join(t.TempDir(), "waybill.db"), waybill.NewRegistry("shop"), sqlite.Options{Logger: silent})
 	check(t, err)
 	t.Cleanup(func() { st.Close() })
 	return st

@@ -13,7 +13,7 @@ import (
 
 func load(t *testing.T, text string) (*waybill.Registry, error) {
 	t.Helper()
-	path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry()
+	path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry("shop")
 	check(t, os.WriteFile(path, []byte(text), 0o600))
 	return reg, declare.Load(reg, path)
 }

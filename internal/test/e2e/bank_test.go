@@ -40,7 +40,7 @@ var bankRules = map[string]waybill.Flow{
 
 // bank returns receivers that write the start and the end of each run to a record.
 func bank(path string) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.AddLane(waybill.DefaultLane, waybill.LaneOptions{QueueLease: bankLease})
 	waybill.Declare[deposited](reg, "money.deposited")
 	waybill.Declare[withdrawn](reg, "money.withdrawn")

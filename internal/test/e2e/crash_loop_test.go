@@ -47,7 +47,7 @@ func galleryJob(kind string) error {
 }
 
 func gallery() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.AddLane(waybill.DefaultLane, waybill.LaneOptions{QueueLease: 20 * time.Second})
 	for _, kind := range []string{"mail", "thumb"} {
 		reg.Add(waybill.Receiver{Key: kind, Event: kind, Run: func(context.Context, *waybill.Delivery) error { return galleryJob(kind) }})
@@ -56,7 +56,7 @@ func gallery() *waybill.Registry {
 }
 
 func serveGalleryTasks(ctx context.Context) error {
-	st, _, err := wire.OpenStore(ctx, wire.StoreOptions{URL: os.Getenv("WAYBILL_STORE"), Registry: waybill.NewRegistry(), Conns: 4})
+	st, _, err := wire.OpenStore(ctx, wire.StoreOptions{URL: os.Getenv("WAYBILL_STORE"), Registry: waybill.NewRegistry("shop"), Conns: 4})
 	if err != nil {
 		return err
 	}

@@ -154,7 +154,7 @@ func init() { programs["broken"] = broken }
 
 // broken is a release in which a receiver ends the worker.
 func broken() int {
-	registry := waybill.NewRegistry()
+	registry := waybill.NewRegistry("shop")
 	registry.Add(waybill.Receiver{Key: "mail.receipt", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error {
 		fmt.Fprintln(os.Stderr, "template not found")
 		os.Exit(1)

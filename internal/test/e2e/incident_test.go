@@ -56,7 +56,7 @@ func newIncident(t *testing.T) *incident {
 		"WAYBILL_STORE=" + i.url, "WAYBILL_BACKEND=" + i.redis.URL, "WAYBILL_RECEIVERS=" + i.receivers,
 	}
 	i.run("bridge", "migrate")
-	i.open(waybill.NewRegistry(), i.receivers)
+	i.open(waybill.NewRegistry("shop"), i.receivers)
 	return i
 }
 

@@ -33,7 +33,7 @@ func journal(path string) *waybill.Registry {
 		}
 		return p.Account
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.AddLane(waybill.DefaultLane, waybill.LaneOptions{QueueLease: bankLease})
 	waybill.Declare[posting](reg, postingName)
 	waybill.On(reg, "journal", openRecord(path).receive,

@@ -32,7 +32,7 @@ func (d document) isBad() bool { return d%97 == 50 }
 
 // indexer appends a line for each document of a call to a file, just before the call returns.
 func indexer(record string) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[document](reg, "document")
 	reg.AddLane(waybill.DefaultLane, waybill.LaneOptions{QueueLease: short})
 	key := waybill.KeyOf(func(d document) string { return fmt.Sprint(d % documentKeys) })

@@ -39,8 +39,8 @@ import (
 // programs are the programs that the test binary runs if it is started under their names. So
 // the tests build nothing, and the race detector also checks the processes.
 var programs = map[string]func() int{
-	"bridge": func() int { return cli.Main(waybill.NewRegistry()) },
-	"worker": func() int { return cli.Worker(waybill.NewRegistry()) },
+	"bridge": func() int { return cli.Main(waybill.NewRegistry("shop")) },
+	"worker": func() int { return cli.Worker(waybill.NewRegistry("shop")) },
 	"shop":   func() int { return cli.Main(shop(os.Getenv("WAYBILL_STORE"))) },
 	"bank":   func() int { return cli.Main(bank(os.Getenv(bankRecord))) },
 

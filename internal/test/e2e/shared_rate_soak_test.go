@@ -126,6 +126,6 @@ func (b *testBundle) openWithFile(receivers string) {
 	if wire.IsMySQL(b.url) {
 		b.openMySQL(receivers)
 	} else {
-		b.open(waybill.NewRegistry(), receivers)
+		b.open(waybill.NewRegistry("shop"), receivers)
 	}
 }

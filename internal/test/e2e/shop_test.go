@@ -27,7 +27,7 @@ const shopLease = "SHOP_LEASE"
 // shop returns the receiver in Go. The other receiver is in a YAML file.
 func shop(storeURL string) *waybill.Registry {
 	lease, _ := time.ParseDuration(os.Getenv(shopLease))
-	registry := waybill.NewRegistry()
+	registry := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](registry, "order.placed")
 	if wire.IsMySQL(storeURL) {
 		waybill.OnTx(registry, "reserve", reserveInMySQL, waybill.Options{Lease: lease})

@@ -28,7 +28,7 @@ func TestAdvisedSlotsEndInTime(t *testing.T) {
 			receivers := b.file(fmt.Sprintf("receivers: [{key: mail, event: '*', http: '%s'}]", b.to.URL))
 			b.env = []string{"WAYBILL_STORE=" + b.url, "WAYBILL_RECEIVERS=" + receivers}
 			b.use(services.OwnRedis(t).URL)
-			b.open(waybill.NewRegistry(), receivers)
+			b.open(waybill.NewRegistry("shop"), receivers)
 
 			question := fmt.Sprintf("size --backlog %d --run 1s --cv 0.3 --within %s --json", mails, within)
 			var advice struct {

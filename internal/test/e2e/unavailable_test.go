@@ -57,7 +57,7 @@ func rideOutAnOutage(t *testing.T, db *stores.Database, queue string) {
 		last[e.Key] = e.N
 	}))
 	t.Cleanup(broker.Close)
-	db.Open(waybill.NewRegistry())
+	db.Open(waybill.NewRegistry("shop"))
 	b := &testBundle{T: t}
 	const receivers = `receivers: [{key: publish, event: '*', max_attempts: 1, flow: {by: key, ordered: true},
   http: {url: '%s', wait_while_down: true}}]`

@@ -61,7 +61,7 @@ func newOutage(t *testing.T, withFallback bool) *outage {
 	o.client = redis.NewClient(options)
 	t.Cleanup(func() { o.client.Close() })
 
-	registry := waybill.NewRegistry()
+	registry := waybill.NewRegistry("shop")
 	registry.Add(waybill.Receiver{Key: "r", Event: "e", Run: o.receive})
 	log := slog.New(slog.DiscardHandler)
 	database := wire.StoreOptions{URL: services.Postgres(t), Registry: registry, Conns: 20, Logger: log}

@@ -55,7 +55,7 @@ func TestDashboardAgreesWithTheStatus(t *testing.T) {
 	t.Run("remedies that a process reports", func(t *testing.T) {
 		t.Parallel()
 		stores.Each(t, func(t *testing.T, db *stores.Database) {
-			st := db.Open(waybill.NewRegistry())
+			st := db.Open(waybill.NewRegistry("shop"))
 			reported := &store.QueueState{
 				Refused: "UPDATE command denied", MissingGrants: []string{"GRANT UPDATE ON waybill_delivery TO relay;"},
 				ConnectionLimit: "too many connections: raise max_connections",
@@ -67,7 +67,7 @@ func TestDashboardAgreesWithTheStatus(t *testing.T) {
 		})
 	})
 	bubble.Run(t, "housekeeping of the dashboard's own process", func(t *testing.T) {
-		st := stores.SQLite(t).Open(waybill.NewRegistry())
+		st := stores.SQLite(t).Open(waybill.NewRegistry("shop"))
 		job := housekeeping.NewJob(st, "deleting old events")
 		job.Note(t.Context(), errors.New("a trigger keeps SECRETcard"))
 		time.Sleep(housekeeping.LastingAfter)
@@ -80,7 +80,7 @@ func TestDashboardAgreesWithTheStatus(t *testing.T) {
 		services.MigrateMySQL(t, servers.Primary.URL, "waybill")
 		servers.CatchUp()
 		services.MySQLExec(t, servers.Replica.URL, "SET GLOBAL read_only = OFF")
-		st, err := mysql.Open(t.Context(), servers.Replica.URL, waybill.NewRegistry(), mysql.Options{Timeout: time.Minute})
+		st, err := mysql.Open(t.Context(), servers.Replica.URL, waybill.NewRegistry("shop"), mysql.Options{Timeout: time.Minute})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ var _ = register([]Incident{{
 
 // waitBehindBulk fires a few deliveries after a backlog that will be done soon, and so is no problem itself.
 func waitBehindBulk(s *Shop) {
-	ctx, reg := s.t.Context(), waybill.NewRegistry()
+	ctx, reg := s.t.Context(), waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: bulk, Event: "page.changed", Options: waybill.Options{Lane: s.Lane},
 		Run: func(context.Context, *waybill.Delivery) error { return nil },

@@ -101,7 +101,7 @@ var migrated struct {
 // emptyFile returns the content of a migrated file, because a copy costs far less than the migrations.
 func (s *Shop) emptyFile() []byte {
 	migrated.Do(func() {
-		st, err := sqlite.Open(s.t.Context(), s.path, waybill.NewRegistry(), sqlite.Options{Logger: quiet})
+		st, err := sqlite.Open(s.t.Context(), s.path, waybill.NewRegistry("shop"), sqlite.Options{Logger: quiet})
 		s.must(err)
 		s.must(st.Close())
 		migrated.content, err = os.ReadFile(s.path)
@@ -124,7 +124,7 @@ func (s *Shop) open(reg *waybill.Registry) store.Store {
 // Registry returns the declarations of the shop's program. An Outbox adds its own.
 func (s *Shop) Registry() *waybill.Registry {
 	if s.Setup.outbox {
-		return waybill.NewRegistry()
+		return waybill.NewRegistry("shop")
 	}
 	return s.registryWith(s.incident.flow)
 }
@@ -137,7 +137,7 @@ func (s *Shop) registryWith(flow *waybill.Flow) *waybill.Registry {
 		}
 		flow = &keyed
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: s.Name, Event: eventName,
 		Options: waybill.Options{Lane: "mail", Lease: time.Hour, Flow: flow, Subscribe: s.incident.subscribe},
@@ -151,7 +151,7 @@ func (s *Shop) registryWith(flow *waybill.Flow) *waybill.Registry {
 // OperatorRegistry returns the declarations of the commands and the dashboard. The stock program has none.
 func (s *Shop) OperatorRegistry() *waybill.Registry {
 	if s.stock {
-		return waybill.NewRegistry()
+		return waybill.NewRegistry("shop")
 	}
 	return s.Registry()
 }

@@ -79,7 +79,7 @@ func (s *Shop) fireFor(key string, n int) {
 }
 
 // fireUndeclared records events in a program that does not declare the receiver.
-func (s *Shop) fireUndeclared(n int) { s.fireIn(s.open(waybill.NewRegistry()), s.Key, n) }
+func (s *Shop) fireUndeclared(n int) { s.fireIn(s.open(waybill.NewRegistry("shop")), s.Key, n) }
 
 func (s *Shop) fireIn(program store.Store, key string, n int) {
 	s.t.Helper()

@@ -79,7 +79,7 @@ func simulate(t *testing.T, lease time.Duration) *simulation {
 }
 
 func (s *simulation) addNode(database string) *postgres.Store {
-	reg, log := waybill.NewRegistry(), slog.New(slog.DiscardHandler)
+	reg, log := waybill.NewRegistry("shop"), slog.New(slog.DiscardHandler)
 	reg.SetDefaultLease(s.lease)
 	waybill.Declare[mail](reg, "mail")
 	waybill.On(reg, "send", func(ctx context.Context, _ mail) error {

@@ -26,7 +26,7 @@ import (
 func TestMain(m *testing.M) {
 	switch os.Args[0] {
 	case "bridge":
-		os.Exit(cli.Main(waybill.NewRegistry()))
+		os.Exit(cli.Main(waybill.NewRegistry("shop")))
 	case "program":
 		log.Fatal(runProgram(context.Background()))
 	}
@@ -57,7 +57,7 @@ receivers:
 
 // newRegistry returns receivers that run for as long as the witness takes to answer them.
 func newRegistry(witness string, lease time.Duration) *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[posting](reg, "posting")
 	waybill.Declare[mail](reg, "mail")
 	byAccount := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(p posting) string { return p.Account })}

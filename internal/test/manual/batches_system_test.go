@@ -124,7 +124,7 @@ func declarePages(reg *waybill.Registry, productsAfter func(context.Context, pgx
 
 func testAlbum(t *testing.T, pool *pgxpool.Pool) {
 	var missing []string
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reject := func(context.Context, PhotoAdded) error { return waybill.Permanent(errors.New("not an image")) }
 	declareAlbums(reg, reject, func(_ context.Context, _ int64, photos []string) error {
 		missing = photos
@@ -156,7 +156,7 @@ func TestBatchesPage(t *testing.T) {
 
 	var steps []string
 	note := func(step any) error { steps = append(steps, fmt.Sprint(step)); return nil }
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declarePages(reg, func(_ context.Context, _ pgx.Tx, after int64) ([]int64, error) { return productPages[after], nil })
 	waybill.Declare[FolderDue](reg, "folder.due")
 	waybill.Declare[FileDue](reg, "file.due")
@@ -187,7 +187,7 @@ func TestBatchesPage(t *testing.T) {
 func TestAlbumIsPublishedAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	var ran runs
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	resize := func(context.Context, PhotoAdded) error { return nil }
 	declareAlbums(reg, resize, func(context.Context, int64, []string) error { return ran.add("publish") })
 	st, tx := waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)
@@ -198,7 +198,7 @@ func TestAlbumIsPublishedAfterAnOutage(t *testing.T) {
 func TestAlbumMentionsCancelledPhotos(t *testing.T) {
 	t.Parallel()
 	var missing []string
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareAlbums(reg, func(context.Context, PhotoAdded) error { return nil }, func(_ context.Context, _ int64, photos []string) error {
 		missing = photos
 		return nil
@@ -218,7 +218,7 @@ func TestLargeBatchWaitsForAPageThatCannotBeRead(t *testing.T) {
 	var steps []string
 	note := func(step any) error { steps = append(steps, fmt.Sprint(step)); return nil }
 	outage := errors.New("the catalogue is down")
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declarePages(reg, func(_ context.Context, _ pgx.Tx, after int64) ([]int64, error) {
 		if after > 0 && outage != nil {
 			return nil, outage

@@ -114,7 +114,7 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ctx, pool, reg := t.Context(), services.Pool(t, services.Postgres(t)), waybill.NewRegistry()
+	ctx, pool, reg := t.Context(), services.Pool(t, services.Postgres(t)), waybill.NewRegistry("shop")
 	declareReportEvents(reg)
 	var reportsSent []time.Time
 	waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, pool, due, &reportsSent) })
@@ -150,7 +150,7 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 func TestExampleOfARepeatForm(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry()
+		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry("shop")
 		declareReportEvents(reg)
 		sent := map[string][]string{}
 		waybill.On(reg, "report.mail", func(_ context.Context, due ReportDue) error {
@@ -201,7 +201,7 @@ func TestExampleOfNightlyWork(t *testing.T) {
 func TestCustomerWhoSignsUpAgainGetsReports(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry()
+		ctx, pool, reg := t.Context(), services.Pool(t, services.Migrated(t)), waybill.NewRegistry("shop")
 		declareReportEvents(reg)
 		var sent []time.Time
 		waybill.On(reg, "report.mail", func(ctx context.Context, due ReportDue) error { return mailReport(ctx, pool, due, &sent) })
@@ -233,7 +233,7 @@ func TestCustomerWhoSignsUpAgainGetsReports(t *testing.T) {
 func TestExamplesOfPeriodicTasks(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "customer_schedules_system_test.go", "asynq-outbox.md", "## Periodic tasks")
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	st, tx := waybilltest.Postgres(t, services.Pool(t, services.Postgres(t)), reg)
 	outbox, outboxErr := waybillasynq.NewOutbox(st, asynqtest.Redis(t), asynq.Config{})
 	noError(t, outboxErr)

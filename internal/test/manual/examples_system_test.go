@@ -32,7 +32,7 @@ func sendReminder(context.Context, OrderPlaced) error { return nil }
 func saveOrder(context.Context, pgx.Tx, OrderPlaced) error { return nil }
 
 func firingExample(ctx context.Context, pool *pgxpool.Pool) error {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
 	st, err := postgres.Open(ctx, pool, reg)
@@ -50,7 +50,7 @@ func firingExample(ctx context.Context, pool *pgxpool.Pool) error {
 }
 
 func schedulingExample(ctx context.Context, pool *pgxpool.Pool) error {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
 	waybill.On(reg, "mail.reminder", sendReminder, waybill.Options{Delay: 7 * 24 * time.Hour})
@@ -120,7 +120,7 @@ func TestExamplesOnPostgres(t *testing.T) {
 			must(err)
 			must(c.run(ctx, pool))
 
-			st, err := postgres.Open(ctx, pool, waybill.NewRegistry())
+			st, err := postgres.Open(ctx, pool, waybill.NewRegistry("shop"))
 			must(err)
 			events, err := st.Events(ctx, store.EventFilter{Name: "order.placed"})
 			must(err)

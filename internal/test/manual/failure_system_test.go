@@ -35,7 +35,7 @@ func TestActOnFailure(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "failure_system_test.go", "failures.md", "## When a delivery fails for good")
 	var shipped, refunded []int64
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	declareParcels(reg, func(_ context.Context, order OrderPlaced) error {
 		if order.ID == 1 {

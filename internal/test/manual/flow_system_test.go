@@ -87,7 +87,7 @@ func TestExampleOfOrder(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "flow_system_test.go", "order.md", "")
 	var ran runs
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareLedger(reg, func(_ context.Context, event AccountEvent) error { return ran.add(fmt.Sprintf("%+v", event)) })
 	st := waybilltest.SQLite(t, reg)
 	if _, err := st.FireAll(t.Context(), Deposited{"ada"}, Withdrawn{"ada"}); err != nil {
@@ -101,7 +101,7 @@ func TestExampleOfLimits(t *testing.T) {
 	const page = "concurrency-and-rates.md"
 	checkExample(t, "flow_system_test.go", page, "## A limit for each customer")
 	var ran runs
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	declareSync(reg, func(_ context.Context, order OrderPlaced) error { return ran.add(order.Email) })
 	st, order := waybilltest.SQLite(t, reg), OrderPlaced{ID: 7, Email: "ada"}
@@ -110,7 +110,7 @@ func TestExampleOfLimits(t *testing.T) {
 	}
 	ran.deliver(t, st, "ada ada later ada ada")
 
-	file, fromFile := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry()
+	file, fromFile := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry("shop")
 	err := os.WriteFile(file, []byte(yamlBlock.FindStringSubmatch(pages(t)[page])[1]), 0o600)
 	if err := errors.Join(err, declare.Load(fromFile, file)); err != nil {
 		t.Fatal(err)
@@ -124,7 +124,7 @@ func TestExampleOfOrderedTasks(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "flow_system_test.go", "order.md", "## Order and limits for Asynq tasks")
 	var ran runs
-	st := waybilltest.SQLite(t, waybill.NewRegistry())
+	st := waybilltest.SQLite(t, waybill.NewRegistry("shop"))
 	outbox, err := newOutbox(st, asynqtest.Redis(t))
 	if err != nil {
 		t.Fatal(err)

@@ -95,7 +95,7 @@ func TestGuideHasTheExamplesThatRun(t *testing.T) {
 
 // storeWithOrders has one pending delivery for each id.
 func storeWithOrders(t *testing.T, run func(context.Context, OrderPlaced) error, ids ...int64) *sqlite.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", run, waybill.Options{MaxAttempts: 1})
 	st := sqlitetest.Memory(t, reg)
@@ -191,7 +191,7 @@ func TestAllEventsAndBinaryPayloads(t *testing.T) {
 		sent := Scanned{[]byte{0, 0xff}}
 		var received Scanned
 		var audit []string
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[Scanned](reg, "page.scanned")
 		waybill.On(reg, "page.store", func(_ context.Context, page Scanned) error { received = page; return nil })
 		declareAudit(reg, func(name string, payload []byte) error {

@@ -24,9 +24,9 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 	text := func(n int) string { return strings.Repeat("a", n) }
 	nested := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
 	event := waybill.Event{Name: "a", Payload: []byte("1")}
-	fire := func(event any) error { return errorOf(waybill.NewRegistry().Plan(t.Context(), event)) }
+	fire := func(event any) error { return errorOf(waybill.NewRegistry("shop").Plan(t.Context(), event)) }
 	add := func(key string, options waybill.Options, targets ...waybill.Target) error {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: key, Event: "a", Options: options, Run: func(context.Context, *waybill.Delivery) error { return nil },
 			Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) { return targets, nil },
@@ -34,7 +34,7 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		return errors.Join(reg.Err(), errorOf(reg.Plan(t.Context(), event)))
 	}
 	every := func(name, spec string) error {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Every(reg, name, spec, func(time.Time) waybill.Event { return event })
 		return reg.Err()
 	}
@@ -44,7 +44,7 @@ func limitTrials(t *testing.T) map[string]func(n int) error {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := declare.Load(waybill.NewRegistry(), path); strings.Contains(fmt.Sprint(err), refusal) {
+		if err := declare.Load(waybill.NewRegistry("shop"), path); strings.Contains(fmt.Sprint(err), refusal) {
 			return err
 		}
 		return nil

@@ -55,7 +55,7 @@ func TestCommitBeforeExcept(t *testing.T) {
 	if _, err := pool.Exec(t.Context(), table); err != nil {
 		t.Fatal(err)
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareReadings(reg, pool)
 	st := waybilltest.SQLite(t, reg)
 	if _, err := st.FireAll(t.Context(), Reading{"a", 1}, Reading{"b", -1}, Reading{"c", 1}, Reading{"c", 2}); err != nil {
@@ -78,7 +78,7 @@ func TestACommitThatFailsAfterExceptFailsTheCall(t *testing.T) {
 	_, err := pool.Exec(t.Context(), `CREATE TABLE sensor (name text PRIMARY KEY);
 		CREATE TABLE reading (id uuid PRIMARY KEY, sensor text REFERENCES sensor INITIALLY DEFERRED, value float8 CHECK (value >= 0))`)
 	noError(t, err)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareReadings(reg, pool)
 	for i, err := range waybilltest.RunMany(t, reg, "readings.save", Reading{"unknown", 1}, Reading{"unknown", -1}) {
 		if refusal, ok := errors.AsType[*pgconn.PgError](err); !ok || refusal.ConstraintName != "reading_sensor_fkey" {
@@ -95,7 +95,7 @@ func TestReadingsAreSavedOnceAfterALostConnection(t *testing.T) {
 		CREATE TABLE reading (id uuid PRIMARY KEY, sensor text, value float8,
 			CHECK (CASE nextval('inserts') WHEN 2 THEN pg_terminate_backend(pg_backend_pid()) ELSE true END))`)
 	noError(t, err)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareReadings(reg, pool)
 	st := waybilltest.SQLite(t, reg)
 	_, err = st.FireAll(t.Context(), Reading{"a", 1}, Reading{"b", 1}, Reading{"c", 1})
@@ -131,7 +131,7 @@ func addImages(ctx context.Context, st store.Store, tx pgx.Tx, imagesOf [][]int6
 func TestImagesJoinTheBatchOfTheirEvent(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "many_system_test.go", "many.md", "To act for a single")
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[FolderDue](reg, "folder.due")
 	waybill.Declare[FileDue](reg, "file.due")
 	waybill.Declare[batch.Result](reg, "done")

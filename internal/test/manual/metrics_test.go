@@ -25,7 +25,7 @@ func TestMetricsTable(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		st := sqlitetest.Memory(t, waybill.NewRegistry())
+		st := sqlitetest.Memory(t, waybill.NewRegistry("shop"))
 		descriptions := make(chan *prometheus.Desc)
 		go func() {
 			defer close(descriptions)

@@ -47,7 +47,7 @@ func TestWaitOutAnOutage(t *testing.T) {
 				w.WriteHeader(int(status.Load()))
 			}))
 			t.Cleanup(crm.Close)
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			waybill.Declare[OrderPlaced](reg, "order.placed")
 			noError(t, declareCRM(reg, crm.URL))
 			st := waybilltest.SQLite(t, reg)
@@ -93,7 +93,7 @@ func TestCRMGetsEveryOrderAfterRedirects(t *testing.T) {
 			}
 		}))
 		t.Cleanup(crm.Close)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[OrderPlaced](reg, "order.placed")
 		noError(t, declareCRM(reg, crm.URL))
 		st := waybilltest.SQLite(t, reg)

@@ -48,7 +48,7 @@ import (
 	"github.com/waybill-go/waybill/cli"
 )
 
-var reg = waybill.NewRegistry()
+var reg = waybill.NewRegistry("shop")
 
 `
 

@@ -267,7 +267,7 @@ func (b *consumerBundle) deliverBesideOwnTasks() {
 	ctx := b.Context()
 	var runs [slow + 1]atomic.Int64
 	interrupted := make(chan error, 1)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", func(ctx context.Context, order OrderPlaced) error {
 		switch run := runs[order.ID].Add(1); {

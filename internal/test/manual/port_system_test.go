@@ -75,7 +75,7 @@ func TestEnqueueAndShutDown(t *testing.T) {
 	pool, err := pgxpool.New(t.Context(), services.Migrated(t))
 	noError(t, err)
 	defer pool.Close()
-	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry())
+	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry("shop"))
 	noError(t, err)
 	redis, err := asynq.ParseRedisURI(services.OwnRedis(t).URL)
 	noError(t, err)
@@ -103,13 +103,13 @@ func TestEnqueueAndShutDown(t *testing.T) {
 func TestOpenEitherDatabase(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "port_system_test.go", "asynq-details.md", "## With GORM")
-	if _, err := openStore(t.Context(), "pgx", filepath.Join(t.TempDir(), "shop.db"), waybill.NewRegistry()); err == nil {
+	if _, err := openStore(t.Context(), "pgx", filepath.Join(t.TempDir(), "shop.db"), waybill.NewRegistry("shop")); err == nil {
 		t.Error("an unknown driver has opened a store")
 	}
 	for driver, address := range map[string]string{
 		"postgres": services.Postgres(t), "mysql": services.MySQL(t), "sqlite": filepath.Join(t.TempDir(), "shop.db"),
 	} {
-		st, err := openStore(t.Context(), driver, address, waybill.NewRegistry())
+		st, err := openStore(t.Context(), driver, address, waybill.NewRegistry("shop"))
 		noError(t, err)
 		_, err = st.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte("1")})
 		if err := errors.Join(err, st.(io.Closer).Close()); err != nil {
@@ -124,7 +124,7 @@ var sqlBlock = regexp.MustCompile("(?ms)^```sql\n(.*?)^```$")
 func TestRemoveTheTables(t *testing.T) {
 	t.Parallel()
 	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[OrderPlaced](reg, "order.placed")
 		waybill.On(reg, "mail.receipt", sendReceipt)
 		_, err := db.Open(reg).FireAll(t.Context(), OrderPlaced{ID: 7})

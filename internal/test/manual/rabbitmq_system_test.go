@@ -36,7 +36,7 @@ func TestExampleOfADelayedMessage(t *testing.T) {
 	checkExample(t, "rabbitmq_system_test.go", "rabbitmq-outbox.md", "## Publish a message later")
 	url, pool := services.RabbitMQ(t), services.Pool(t, services.Migrated(t))
 	reminders := consumeReminders(t, url)
-	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry())
+	st, err := postgres.Open(t.Context(), pool, waybill.NewRegistry("shop"))
 	noError(t, err)
 	outbox, err := waybillamqp.NewOutbox(st, url, waybillamqp.OutboxOptions{Logger: silent})
 	noError(t, err)

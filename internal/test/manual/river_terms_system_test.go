@@ -47,7 +47,7 @@ func TestRiversTerms(t *testing.T) {
 	ctx := t.Context()
 	b := &consumerBundle{T: t, pool: services.Pool(t, services.Migrated(t))}
 	b.useRiver()
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	declareReceipts(reg, func(ctx context.Context, order OrderPlaced) error {
 		switch order.Email {

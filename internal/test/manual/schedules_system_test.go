@@ -15,7 +15,7 @@ import (
 func schedulesExample(sendReport func(context.Context, time.Time) error) *waybill.Registry {
 	type ReportDue struct{ Day time.Time }
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[ReportDue](reg, "report.due")
 	waybill.Every(reg, "report.daily", "CRON_TZ=Europe/Berlin 0 6 * * *", func(at time.Time) ReportDue {
 		return ReportDue{Day: at}

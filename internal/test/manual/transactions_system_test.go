@@ -34,9 +34,9 @@ func TestTheOrderAndItsEventCommitTogether(t *testing.T) {
 	database := stores.Postgres(t)
 	database.Exec("CREATE TABLE orders (id bigint)")
 	db := postgres.NewDB(database.Pool)
-	declared := waybill.NewRegistry()
+	declared := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](declared, "order.placed")
-	undeclared, err := postgres.Open(t.Context(), database.Pool, waybill.NewRegistry())
+	undeclared, err := postgres.Open(t.Context(), database.Pool, waybill.NewRegistry("shop"))
 	noError(t, err)
 	if confirmOrder(t.Context(), db, undeclared, OrderPlaced{ID: 1}) == nil {
 		t.Fatal("an event that isn't declared was accepted")
@@ -54,7 +54,7 @@ func TestInTxRunsInTheTransactionOfATest(t *testing.T) {
 	t.Parallel()
 	database := stores.Postgres(t)
 	database.Exec("CREATE TABLE orders (id bigint)")
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	st, tx := waybilltest.Postgres(t, database.Pool, reg)
 	noError(t, confirmOrder(waybill.WithTx(t.Context(), tx), postgres.NewDB(database.Pool), st, OrderPlaced{ID: 1}))
@@ -74,7 +74,7 @@ func TestOnlyTheAlertSurvivesAFailingReceiver(t *testing.T) {
 	t.Parallel()
 	checkExample(t, "transactions_system_test.go", "transactions.md", "## Leave the transaction")
 	var tasks waybillasynq.Client
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.OnTx(reg, "card.charge", func(ctx context.Context, _ pgx.Tx, _ OrderPlaced) error {
 		if _, err := tasks.EnqueueContext(ctx, asynq.NewTask("receipt", nil)); err != nil {

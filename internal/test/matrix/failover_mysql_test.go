@@ -100,7 +100,7 @@ func mysqlReplicaIsEqual(t *testing.T, format string) {
 		})
 	})
 	// These rows stay as the application has written them.
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	addFeatures(reg, func(int) {})
 	st, err := mysql.Open(t.Context(), servers.URL, reg, mysql.Options{Namespace: namespace})
 	must(t, err)

@@ -65,7 +65,7 @@ var namespaces atomic.Int64
 
 func newProgram(t *testing.T, name, database string) *program {
 	p := &program{
-		t: t, name: name, namespace: fmt.Sprint("shop", namespaces.Add(1)), registry: waybill.NewRegistry(), enough: enough,
+		t: t, name: name, namespace: fmt.Sprint("shop", namespaces.Add(1)), registry: waybill.NewRegistry("shop"), enough: enough,
 		ledger: ledger{received: map[int]time.Time{}}, logPath: filepath.Join(t.TempDir(), "log"), processes: map[string]*process.Process{},
 	}
 	file, err := os.Create(p.logPath)

@@ -5,7 +5,7 @@
 // It has only the steps of the protocol, and simple reads that show their results. Do not add
 // other features of stores, such as keys, searches or figures. Test those with package sqlitetest.
 //
-//	reg := waybill.NewRegistry()
+//	reg := waybill.NewRegistry("shop")
 //	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: run})
 //	st := memstore.New(t, reg)
 //	st.FireAll(ctx, waybill.Event{Name: "order.placed", Payload: []byte(`{}`)})

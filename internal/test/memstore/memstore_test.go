@@ -51,7 +51,7 @@ var (
 )
 
 func newStore(t *testing.T) *memstore.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "mail", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 	return memstore.New(t, reg)
 }

@@ -69,7 +69,7 @@ func TestOutboxesFeedEveryPanel(t *testing.T) {
 			t.Parallel()
 			bubble.WallClock(t)
 			s, db := &site{T: t, series: map[string][]string{}}, stores.SQLite(t)
-			st := db.Open(waybill.NewRegistry())
+			st := db.Open(waybill.NewRegistry("shop"))
 			db.SetClockOffset(-time.Minute) // arrivals need the samples of two minutes
 			s.ok(st.Sample(t.Context()))
 			db.SetClockOffset(0)

@@ -202,7 +202,7 @@ var (
 type recentKey struct{}
 
 func registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[parcel](reg, "parcel.sent")
 	waybill.On(reg, plain, func(context.Context, parcel) error { return nil }, waybill.Options{Lane: "mail", Lease: time.Minute})
 	waybill.On(reg, stock, func(context.Context, parcel) error { return nil }, waybill.Options{Lease: 90 * time.Second})

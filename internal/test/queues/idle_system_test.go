@@ -38,7 +38,7 @@ func TestStatusNamesAnIdleTransactionThatBlocksFire(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			db, reg := open(t, stores.Options{Conns: 20, Namespace: "shop"}), waybill.NewRegistry()
+			db, reg := open(t, stores.Options{Conns: 20, Namespace: "shop"}), waybill.NewRegistry("shop")
 			run := func(context.Context, *waybill.Delivery) error { return nil }
 			reg.Add(waybill.Receiver{Key: "mail", Event: "placed", Run: run})
 			reg.Add(waybill.Receiver{Key: "ledger", Event: "posted", Run: run, Options: waybill.Options{Flow: &waybill.Flow{

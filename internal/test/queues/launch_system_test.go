@@ -64,7 +64,7 @@ func TestProgramsWaitForTheirGrants(t *testing.T) {
 			defer pool.Close()
 			services.PostgresExec(t, owner, tables+"GRANT USAGE ON SCHEMA waybill TO "+role+
 				"; GRANT ALL ON ALL TABLES IN SCHEMA waybill TO "+role+"; REVOKE DELETE ON waybill.delivery FROM "+role)
-			opened, err := postgres.New(pool, waybill.NewRegistry())
+			opened, err := postgres.New(pool, waybill.NewRegistry("shop"))
 			if err != nil {
 				t.Fatal(err)
 			}

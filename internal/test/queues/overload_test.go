@@ -71,7 +71,7 @@ func startSharingShop(t *testing.T, queueName string, declare func(*sharingShop,
 	s.ok(err)
 	t.Cleanup(s.pool.Close)
 	open := func(pool *pgxpool.Pool) *postgres.Store {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[sale](reg, "sale")
 		declare(s, reg)
 		st, err := postgres.Open(t.Context(), pool, reg, postgres.Options{Logger: log})

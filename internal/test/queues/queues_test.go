@@ -94,7 +94,7 @@ func deliverOrders(t *testing.T, db *stores.Database, open func() (backend.TaskB
 	var mu sync.Mutex
 	var running sync.Map
 	want, got := map[string][]int{}, map[string][]int{}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[order](reg, "order.placed")
 	byCustomer := &waybill.Flow{Key: waybill.KeyOf(func(o order) string { return o.Customer }), Ordered: true}
 	waybill.On(reg, "ledger", func(ctx context.Context, o order) error {

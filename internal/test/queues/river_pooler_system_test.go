@@ -32,7 +32,7 @@ func TestHintLastsWhileRiversWorkersAreBehindAPooler(t *testing.T) {
 	_, err := river.Migrate(t.Context(), services.Pool(t, direct), river.Options{})
 	must(err)
 	open := func(url string) (*postgres.Store, *river.Backend) {
-		reg, pool := waybill.NewRegistry(), services.Pool(t, url)
+		reg, pool := waybill.NewRegistry("shop"), services.Pool(t, url)
 		reg.SetDefaultLease(5 * time.Minute) // which ends the hint about leases
 		reg.Add(waybill.Receiver{Key: "mail", Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		st, err := postgres.New(pool, reg)

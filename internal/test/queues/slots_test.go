@@ -53,7 +53,7 @@ func startLoad(t *testing.T, queue backend.TaskBackend, slots int, keys ...strin
 		}
 		return err
 	}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, key := range keys {
 		lane, _, _ := strings.Cut(key, ".")
 		reg.Add(waybill.Receiver{Key: key, Event: key, Run: run, Options: waybill.Options{Lane: lane}})

@@ -57,7 +57,7 @@ func Load(t testing.TB, blocks []Block) (all error) {
 		if err := os.WriteFile(file, []byte(block.Text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := declare.Load(waybill.NewRegistry(), file); err != nil {
+		if err := declare.Load(waybill.NewRegistry("shop"), file); err != nil {
 			all = errors.Join(all, fmt.Errorf("%s: %w", block.Place(), err))
 		}
 	}

@@ -81,7 +81,7 @@ func newTemplate(t testing.TB, namespace string) []byte {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "template.db")
 	options := sqlite.Options{Namespace: namespace, Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler)}
-	st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry(), options)
+	st, err := sqlite.Open(t.Context(), path, waybill.NewRegistry("shop"), options)
 	if err != nil {
 		t.Fatal(err)
 	}

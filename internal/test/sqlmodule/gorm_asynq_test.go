@@ -36,7 +36,7 @@ func openOnPool(pool *pgxpool.Pool) (*gorm.DB, error) {
 }
 
 func openShop(ctx context.Context, path string) (store.Store, *gorm.DB, error) {
-	st, err := sqlite.Open(ctx, path, waybill.NewRegistry(), sqlite.Options{StandardTimes: true})
+	st, err := sqlite.Open(ctx, path, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,7 +88,7 @@ func TestGORMWithAsynqOutboxOnOnePool(t *testing.T) {
 		_, err = postgres.Migrate(ctx, pool, postgres.Options{Logger: log})
 		check(err)
 	}
-	st, err := postgres.Open(ctx, pool, waybill.NewRegistry(), postgres.Options{Logger: log})
+	st, err := postgres.Open(ctx, pool, waybill.NewRegistry("shop"), postgres.Options{Logger: log})
 	check(err)
 	redis, err := asynq.ParseRedisURI(services.Redis(t))
 	check(err)

@@ -33,7 +33,7 @@ func (p *parcel) AfterCreate(*gorm.DB) error {
 func TestGORMFollowsTheRuleForTransactions(t *testing.T) {
 	t.Parallel()
 	stores.EachOnWallClock(t, func(t *testing.T, database *stores.Database) {
-		st, ctx := database.Open(waybill.NewRegistry()), t.Context()
+		st, ctx := database.Open(waybill.NewRegistry("shop")), t.Context()
 		database.Exec(`CREATE TABLE parcels (weight integer)`)
 		wrapper := sqltx.NewDB(database.SQL())
 		db := must(gorm.Open(stores.Pick(database, map[string]gorm.Dialector{

@@ -172,8 +172,8 @@ func TestAutoMigrateWithForeignKeys(t *testing.T) {
 
 func TestConvertStoredTimes(t *testing.T) {
 	t.Parallel()
-	old := waybilltest.SQLite(t, waybill.NewRegistry()).DB()
-	standard := waybilltest.SQLiteWith(t, waybill.NewRegistry(), sqlite.Options{StandardTimes: true}).DB()
+	old := waybilltest.SQLite(t, waybill.NewRegistry("shop")).DB()
+	standard := waybilltest.SQLiteWith(t, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true}).DB()
 	must(old.Exec(`CREATE TABLE orders (created_at datetime, want text)`))
 	at := time.Date(2026, 12, 29, 9, 5, 2, 0, time.UTC)
 	for _, value := range []any{

@@ -36,7 +36,7 @@ type testBundle struct {
 func setup(t *testing.T, open func(url string) (*sql.DB, error)) *testBundle {
 	t.Helper()
 	url := services.Postgres(t)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	for _, receiver := range []string{"mail", "stock"} {
 		waybill.On(reg, receiver, func(context.Context, orderPlaced) error { return nil })

@@ -95,7 +95,7 @@ func TestOldRowsOfTwoServices(t *testing.T) {
 			open := func() (*pgxpool.Pool, *postgres.Store) {
 				pool := services.Pool(t, services.Postgres(t))
 				must(postgres.Migrate(ctx, pool))
-				return pool, must(postgres.Open(ctx, pool, waybill.NewRegistry(), postgres.Options{Timeout: time.Minute}))
+				return pool, must(postgres.Open(ctx, pool, waybill.NewRegistry("shop"), postgres.Options{Timeout: time.Minute}))
 			}
 			var running sync.WaitGroup
 			defer running.Wait()
@@ -156,7 +156,7 @@ func TestReplaceOwnTable(t *testing.T) {
 	open := func(database, broker string) (*pgxpool.Pool, *waybillamqp.Outbox) {
 		pool := must(pgxpool.New(ctx, database))
 		t.Cleanup(pool.Close)
-		st := must(postgres.Open(ctx, pool, waybill.NewRegistry(), postgres.Options{Timeout: time.Minute}))
+		st := must(postgres.Open(ctx, pool, waybill.NewRegistry("shop"), postgres.Options{Timeout: time.Minute}))
 		return pool, must(waybillamqp.NewOutbox(st, broker))
 	}
 	if os.Getenv(asPublisher) != "" {

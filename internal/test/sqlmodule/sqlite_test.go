@@ -29,7 +29,7 @@ const secondLibrary = "another SQLite library"
 
 // openSQLite returns a store and the warnings of Open.
 func openSQLite(t *testing.T, path string) (st *sqlite.Store, warnings string) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	var log bytes.Buffer
 	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})

@@ -23,7 +23,7 @@ func TestARollbackRemovesARepositorysWriteAndTheTask(t *testing.T) {
 	stores.EachOnWallClock(t, func(t *testing.T, database *stores.Database) {
 		database.Exec(`CREATE TABLE shop_order (id bigint, item text)`)
 		redis := asynq.RedisClientOpt{Addr: miniredis.RunT(t).Addr()}
-		outbox, err := waybillasynq.NewOutbox(database.Open(waybill.NewRegistry()), redis, asynq.Config{})
+		outbox, err := waybillasynq.NewOutbox(database.Open(waybill.NewRegistry("shop")), redis, asynq.Config{})
 		if err != nil {
 			t.Fatal(err)
 		}

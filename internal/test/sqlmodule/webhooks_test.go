@@ -72,7 +72,7 @@ func TestStandardLibraryVerifiesReceiverOfAFile(t *testing.T) {
 		w.WriteHeader(http.StatusInternalServerError)
 	}))
 	defer server.Close()
-	path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry()
+	path, reg := filepath.Join(t.TempDir(), "receivers.yaml"), waybill.NewRegistry("shop")
 	const file = "receivers: [{key: crm, event: e, http: {url: '%s', sign: ['${SECRET}', '${OLD_SECRET}']}}]"
 	wantNoError(t, os.WriteFile(path, fmt.Appendf(nil, file, server.URL), 0o600))
 	wantNoError(t, declare.Load(reg, path))
@@ -183,7 +183,7 @@ func TestStandardLibraryVerifiesEachRequestDuringARotation(t *testing.T) {
 func serveWebhooks(
 	t *testing.T, names string, ids []string, lookup func(context.Context, string) (webhooks.Endpoint, error),
 ) (st store.Store) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
 	all := func(context.Context, orderPlaced) ([]string, error) { return ids, nil }
 	webhooks.On(reg, "webhooks", all, lookup, webhooks.Options{

@@ -59,7 +59,7 @@ func (d *sqliteDriver) url() string {
 func (d *sqliteDriver) sql() *sql.DB {
 	if d.first.Load() == nil {
 		d.db.requireShared() // a later store would get another database in memory
-		d.open(waybill.NewRegistry())
+		d.open(waybill.NewRegistry("shop"))
 	}
 	return d.first.Load().DB()
 }

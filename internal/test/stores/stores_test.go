@@ -16,13 +16,13 @@ func TestStoresShareTablesAndClock(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		first := db.Open(waybill.NewRegistry())
+		first := db.Open(waybill.NewRegistry("shop"))
 		db.Advance(time.Hour)
 		in, tx := db.Begin(first)
 		fire(in)
 		_ = tx.Rollback() // the count shows its effect
 		fire(first)
-		fire(db.Open(waybill.NewRegistry()))
+		fire(db.Open(waybill.NewRegistry("shop")))
 		if n := db.Count("event WHERE recorded_at = " + db.Time(time.Now().Add(time.Hour))); n != 2 {
 			t.Errorf("%d events have the advanced time, want one of each store", n)
 		}

@@ -43,7 +43,7 @@ type testBundle struct {
 func newBundle(t *testing.T, open Open) *testBundle {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
-	return &testBundle{T: t, ctx: ctx, reg: waybill.NewRegistry(), open: open}
+	return &testBundle{T: t, ctx: ctx, reg: waybill.NewRegistry("shop"), open: open}
 }
 
 // setup opens the store with a receiver of parcels for each key, in addition to what the test has

@@ -129,7 +129,7 @@ var pruneCases = []testCase{
 		b.unchanged(func() { b.retry(store.Filter{IDs: []int64{without.ID}, Status: waybill.Succeeded}, 0) })
 		b.retry(store.Filter{Status: waybill.Succeeded, Limit: 1}, 1) // the next one has its payload
 		equal(b, "due rows", claimedIDs(b.claim(10, "a")), []int64{with})
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		b.declare(reg, "new")
 		other := *b
 		other.Harness = b.Second(b.T, reg, "")
@@ -211,7 +211,7 @@ var pruneCases = []testCase{
 		b.parcels(events)
 		b.cancel(store.Filter{Limit: events}, events, 0)
 		b.SetClock(0)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		b.declare(reg, "a", "new")
 		var replayed, pruned atomic.Int64
 		b.raceWith(reg,

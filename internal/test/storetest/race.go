@@ -89,7 +89,7 @@ var raceCases = []testCase{
 	{"of replays against fires create each delivery once", func(b *testBundle) {
 		b.setup("a")
 		b.parcels(100)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		b.declare(reg, "a", "new")
 		const fires = 20 // of each session
 		b.raceWith(reg,

@@ -14,7 +14,7 @@ var replayCases = []testCase{
 	{"creates deliveries of old events for a new receiver", func(b *testBundle) {
 		b.setup("a")
 		events := b.fire(parcel{}, waybill.Event{Name: "other", Payload: []byte(`{}`)}, parcel{})
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		b.declare(reg, "a", "new")
 		other := *b
 		other.Harness = b.Second(b.T, reg, "")
@@ -49,7 +49,7 @@ var replayCases = []testCase{
 	{"replays what the filter selects, up to the limit", func(b *testBundle) {
 		b.setup()
 		ids := b.fire(parcel{}, parcel{}, waybill.Envelope{Event: parcel{}, CorrelationID: "request 1"}, parcel{}, parcel{})
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		b.declare(reg, "new")
 		other := *b
 		other.Harness = b.Second(b.T, reg, "")
@@ -67,7 +67,7 @@ var replayCases = []testCase{
 		b.setup()
 		b.fire(parcel{})
 		other := *b
-		other.reg = waybill.NewRegistry()
+		other.reg = waybill.NewRegistry("shop")
 		other.open = func(t *testing.T, reg *waybill.Registry) Harness { return b.Second(t, reg, "") }
 		other.setupTargets(func() []string { return []string{"x", "y"} })
 		other.replay("fan", store.EventFilter{}, 2)
@@ -78,7 +78,7 @@ var replayCases = []testCase{
 		b.setup()
 		b.fire(parcel{}, parcel{}, parcel{}, parcel{})
 		other := *b
-		other.reg = waybill.NewRegistry()
+		other.reg = waybill.NewRegistry("shop")
 		other.open = func(t *testing.T, reg *waybill.Registry) Harness { return b.Second(t, reg, "") }
 		asked := 0
 		other.setupTargets(func() []string {
@@ -94,7 +94,7 @@ var replayCases = []testCase{
 	{"skips events whose targets cannot be found, and says which", func(b *testBundle) {
 		b.setup()
 		events := b.fire(parcel{N: 1}, parcel{N: 2}, parcel{N: 3}, parcel{N: 2})
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		reg.Add(waybill.Receiver{
 			Key: "fan", Event: parcelEvent, Run: func(context.Context, *waybill.Delivery) error { return nil },
 			Targets: func(_ context.Context, event *waybill.Event) ([]waybill.Target, error) {

@@ -130,7 +130,7 @@ var takeCases = []testCase{
 	{"leaves rows of undeclared receivers", func(b *testBundle) {
 		b.setup("a", "b")
 		messages := b.claimed(1)
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		b.declare(reg, "b")
 		other := b.Second(b.T, reg, "")
 		taken, err := other.Store.Take(b.ctx, waybill.TakeRequest{Worker: workerID, Messages: messages})

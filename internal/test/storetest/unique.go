@@ -92,7 +92,7 @@ var uniqueCases = []testCase{
 		b.setup()
 		b.fire(waybill.Event{Name: jobEvent, Payload: []byte(`{"x":["k"]}`)}, waybill.Event{Name: jobEvent, Payload: []byte(`{"x":["k"],"y":["","k"]}`)})
 		other := *b
-		other.reg = waybill.NewRegistry()
+		other.reg = waybill.NewRegistry("shop")
 		other.open = func(t *testing.T, reg *waybill.Registry) Harness { return b.Second(t, reg, "") }
 		other.setupUnique()
 		other.replay("job", store.EventFilter{}, 2)

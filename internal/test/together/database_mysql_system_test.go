@@ -32,7 +32,7 @@ func TestStatusMendsARevokedGrantInMySQL(t *testing.T) {
 				grants += fmt.Sprintf(`; GRANT SELECT, INSERT, UPDATE, DELETE ON %s TO %s`, table, user)
 			}
 			exec(grants)
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			s.receiver("crm", "placed", withLease(10*time.Minute))(reg)
 			st := s.openAs(address, reg)
 			s.serve(st, bridge.Options{})
@@ -73,7 +73,7 @@ func TestStatusNamesTheConnectionLimitOfAUserInMySQL(t *testing.T) {
 		// and can't open another at the limit. The status can then only say that the worker has lost its database.
 		services.MySQLExec(t, s.db.URL(), fmt.Sprintf(`/*!80000 GRANT SELECT ON performance_schema.data_lock_waits TO %s */`, user))
 		limit(100) // the server counts only the connections that begin with a limit
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[job](reg, "placed")
 		waybill.OnTx(reg, "crm", func(context.Context, *sql.Tx, job) error { return nil })
 		st := s.openAs(address, reg)

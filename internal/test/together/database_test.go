@@ -164,7 +164,7 @@ func TestAFullSQLiteFileIsNamed(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := newShop(t, stores.SQLite(t, testDatabase))
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		fails := then(func(context.Context, string) error { return errors.New(strings.Repeat("long ", 400)) })
 		s.receiver("crm", "placed", fails)(reg)
 		st := sqlitetest.Memory(t, reg) // the limit is that of a connection, and this store has only one

@@ -36,7 +36,7 @@ func TestStoresThatShareAQueueAreNamed(t *testing.T) {
 		s.serve(production, bridge.Options{})
 		// The second namespace is the control, and follows the advice.
 		for _, namespace := range []string{"shop", "staging"} {
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			mail(reg)
 			staging := sqlitetest.Memory(s.T, reg, sqlite.Options{Namespace: namespace})
 			ctx, stop := context.WithCancel(s.Context())

@@ -116,7 +116,7 @@ func withTargets(r *waybill.Receiver) {
 }
 
 func (s *shop) open(declared ...declaration) store.Store {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	for _, declare := range declared {
 		declare(reg)
 	}

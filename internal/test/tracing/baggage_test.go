@@ -100,7 +100,7 @@ func TestWhichBaggageIsRecorded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			propagate(t, c.propagator)
-			reg := waybill.NewRegistry()
+			reg := waybill.NewRegistry("shop")
 			reg.Add(waybill.Receiver{Key: "mail", Event: "order.placed", Run: func(ctx context.Context, d *waybill.Delivery) error {
 				if diff := cmp.Diff(c.want, d.Event.Headers, cmpopts.EquateEmpty()); diff != "" {
 					t.Errorf("the headers (-want +got):\n%.500s", diff)

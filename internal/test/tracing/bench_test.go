@@ -11,7 +11,7 @@ import (
 //
 //	go test -run - -bench Fire ./internal/storage/tracing
 func BenchmarkFire(b *testing.B) {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	fired := event("order.placed")
 	b.Run("plan", func(b *testing.B) {
 		b.ReportAllocs()

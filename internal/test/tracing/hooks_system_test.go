@@ -42,7 +42,7 @@ func TestOwnConnectionsAvoidTheHooksOfAPool(t *testing.T) {
 	check(err)
 	defer pool.Close()
 
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "mail", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error {
 		ran.Add(1)
 		return nil

@@ -55,7 +55,7 @@ type testBundle struct {
 
 // setup records spans if recording is set.
 func setup(t *testing.T, recording bool) *testBundle {
-	b := &testBundle{T: t, reg: waybill.NewRegistry(), spans: tracetest.NewInMemoryExporter(), requests: make(chan http.Header, 10)}
+	b := &testBundle{T: t, reg: waybill.NewRegistry("shop"), spans: tracetest.NewInMemoryExporter(), requests: make(chan http.Header, 10)}
 	b.request = propagation.TraceContext{}.Extract(t.Context(), propagation.MapCarrier{"traceparent": parent})
 	if recording {
 		otel.SetTracerProvider(sdk.NewTracerProvider(sdk.WithSyncer(b.spans)))

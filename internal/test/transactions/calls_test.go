@@ -438,7 +438,7 @@ func (s *shop) pretendToRun() {
 
 // runFormer runs an earlier release for a moment, which has a subscriber and a schedule with the same name.
 func (s *shop) runFormer() (name string) {
-	name, reg := s.unique(), waybill.NewRegistry()
+	name, reg := s.unique(), waybill.NewRegistry("shop")
 	waybill.Declare[requested](reg, "former")
 	waybill.On(reg, name, func(context.Context, requested) error { return nil }, waybill.Options{Subscribe: true, Lane: "former"})
 	waybill.Every(reg, name, "@every 24000h", func(time.Time) requested { return requested{} })

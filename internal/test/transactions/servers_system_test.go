@@ -42,7 +42,7 @@ func fireOnEach(t *testing.T, st store.Store, url string) []error {
 
 func openOn(t *testing.T, url string) *postgres.Store {
 	pool := services.Pool(t, url)
-	st, err := postgres.New(pool, waybill.NewRegistry(), postgres.Options{Logger: quiet})
+	st, err := postgres.New(pool, waybill.NewRegistry("shop"), postgres.Options{Logger: quiet})
 	if err == nil {
 		err = errors.Join(errOf(st.Migrate(t.Context())), st.Check(t.Context()))
 	}
@@ -107,7 +107,7 @@ func TestAMySQLDatabaseWithTheSameNameOnAnotherServerIsRefused(t *testing.T) {
 	own, other := services.OwnMySQL(t).URL, services.OwnMySQL(t).URL
 	services.MigrateMySQL(t, own, "waybill")
 	services.MigrateMySQL(t, other, "waybill")
-	st, err := mysql.Open(t.Context(), own, waybill.NewRegistry(), mysql.Options{Logger: quiet})
+	st, err := mysql.Open(t.Context(), own, waybill.NewRegistry("shop"), mysql.Options{Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}

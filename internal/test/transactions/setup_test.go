@@ -111,7 +111,7 @@ func newShop(t *testing.T, driver string) *shop {
 }
 
 func (s *shop) registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[placed](reg, "placed")
 	waybill.Declare[requested](reg, "requested")
 	succeed := func(context.Context, placed) error { return nil }

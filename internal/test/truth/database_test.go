@@ -36,7 +36,7 @@ func newSQLite(t *testing.T) database {
 		open: func(reg *waybill.Registry) connection {
 			return sqlitetest.File(t, path, reg, sqlite.Options{NotifyInterval: tick})
 		},
-		pool: sqlitetest.File(t, path, waybill.NewRegistry()).DB(),
+		pool: sqlitetest.File(t, path, waybill.NewRegistry("shop")).DB(),
 		url:  func() string { return "sqlite:" + path },
 	}
 }

@@ -15,7 +15,7 @@ import (
 // A restore, or a failover that loses commits, uses the ids of events again.
 func TestCorrelationIDIsTheUID(t *testing.T) {
 	t.Parallel()
-	pg, err := postgres.NewFromURL(services.Postgres(t), waybill.NewRegistry())
+	pg, err := postgres.NewFromURL(services.Postgres(t), waybill.NewRegistry("shop"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestCorrelationIDIsTheUID(t *testing.T) {
 	if _, err := pg.Migrate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, st := range []store.Store{pg, sqlitetest.Memory(t, waybill.NewRegistry())} {
+	for _, st := range []store.Store{pg, sqlitetest.Memory(t, waybill.NewRegistry("shop"))} {
 		if _, err := st.FireAll(t.Context(), waybill.Event{Name: "e", Payload: []byte(`{}`)}); err != nil {
 			t.Fatal(err)
 		}

@@ -39,7 +39,7 @@ type entry struct {
 }
 
 func (b *testBundle) flowProgram() *flowProgram {
-	p, reg := &flowProgram{testBundle: b}, waybill.NewRegistry()
+	p, reg := &flowProgram{testBundle: b}, waybill.NewRegistry("shop")
 	key := waybill.KeyOf(func(e entry) string { return e.Key })
 	for name, flow := range map[string]*waybill.Flow{
 		"ledger": {Key: key, Ordered: true},

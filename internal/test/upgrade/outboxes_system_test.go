@@ -28,7 +28,7 @@ func TestRecordedOutboxes(t *testing.T) {
 		t.Run(fmt.Sprint("format ", format), func(t *testing.T) {
 			onOlderStoresOnTheWallClock(t, func(b *testBundle) {
 				b.load(format).migrate()
-				b.options.Registry = waybill.NewRegistry()
+				b.options.Registry = waybill.NewRegistry("shop")
 				st := b.open()
 				afterTheRecording(st)
 				b.expectTasks(st, ordered)

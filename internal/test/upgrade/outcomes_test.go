@@ -86,7 +86,7 @@ func (b *testBundle) expectRunningCall(st store.Store) {
 
 func (b *testBundle) expectHalvedCalls() {
 	type document struct{ ID int }
-	b.options.Registry = waybill.NewRegistry()
+	b.options.Registry = waybill.NewRegistry("shop")
 	waybill.Declare[document](b.options.Registry, "document")
 	waybill.OnMany(b.options.Registry, "index", func(_ context.Context, documents []document) error {
 		b.mu.Lock()

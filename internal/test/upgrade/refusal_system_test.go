@@ -171,7 +171,7 @@ func TestRelaysAndWorkersWaitForTheMigration(t *testing.T) {
 				return w.Run(ctx)
 			},
 			"Asynq's Outbox": func(ctx context.Context, log *slog.Logger) error {
-				outbox, err := asynq.NewOutbox(b.newUnchecked(waybill.NewRegistry()), redis, hibiken.Config{}, asynq.OutboxOptions{Logger: log})
+				outbox, err := asynq.NewOutbox(b.newUnchecked(waybill.NewRegistry("shop")), redis, hibiken.Config{}, asynq.OutboxOptions{Logger: log})
 				if err != nil {
 					return err
 				}
@@ -179,7 +179,7 @@ func TestRelaysAndWorkersWaitForTheMigration(t *testing.T) {
 				return outbox.Run(ctx)
 			},
 			"RabbitMQ's Outbox": func(ctx context.Context, log *slog.Logger) error {
-				outbox, err := amqp.NewOutbox(b.newUnchecked(waybill.NewRegistry()), rabbitMQ, amqp.OutboxOptions{Logger: log})
+				outbox, err := amqp.NewOutbox(b.newUnchecked(waybill.NewRegistry("shop")), rabbitMQ, amqp.OutboxOptions{Logger: log})
 				if err != nil {
 					return err
 				}

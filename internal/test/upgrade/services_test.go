@@ -14,7 +14,7 @@ import (
 
 // serviceProgram declares the receivers and schedules of testdata/format5-2994695/services.go.
 func (b *testBundle) serviceProgram() *flowProgram {
-	p, reg := &flowProgram{testBundle: b}, waybill.NewRegistry()
+	p, reg := &flowProgram{testBundle: b}, waybill.NewRegistry("shop")
 	ordered := &waybill.Flow{Key: waybill.KeyOf(func(e entry) string { return e.Key }), Ordered: true}
 	targets := func(context.Context, *waybill.Event) ([]waybill.Target, error) {
 		return []waybill.Target{{Name: "a"}, {Name: "b"}}, nil

@@ -99,7 +99,7 @@ func onStore(t *testing.T, kind string, test func(b *testBundle)) {
 
 // registry declares the receivers of the recordings. Each is named after the state of its delivery.
 func (b *testBundle) registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	run := func(_ context.Context, d *waybill.Delivery) error {
 		b.mu.Lock()
 		defer b.mu.Unlock()

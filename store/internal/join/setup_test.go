@@ -89,7 +89,7 @@ type testBundle struct {
 
 func setup(t *testing.T, kind stores.Kind, wrap func(*stores.Database) wrapper) *testBundle {
 	b := &testBundle{t: t, database: kind.New(t, stores.Options{Shared: kind.Name != "sqlite"}), targets: func(context.Context) error { return nil }}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[booked](reg, "booked")
 	// SQLite's pool only exists once the store is open, and declaring doesn't use the pool.
 	declare := wrapSQL(t, nil).onTx

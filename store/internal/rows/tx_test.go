@@ -153,7 +153,7 @@ func writeIn(ctx context.Context, st store.Store, tx waybill.Tx) map[string]erro
 func TestWrappedTransactionCommitsAndRollsBack(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		st := db.Open(waybill.NewRegistry())
+		st := db.Open(waybill.NewRegistry("shop"))
 		for name := range wrappers(nil, nil) {
 			for commits, end := range []func(*sql.Tx) error{(*sql.Tx).Rollback, (*sql.Tx).Commit} {
 				before := db.Count("event") + db.Count("batch")
@@ -177,7 +177,7 @@ func TestWrappedTransactionCommitsAndRollsBack(t *testing.T) {
 func TestWrappedPoolIsRefused(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		st, pool := db.Open(waybill.NewRegistry()), db.SQL()
+		st, pool := db.Open(waybill.NewRegistry("shop")), db.SQL()
 		_, ended := db.Begin(st)
 		if err := ended.Rollback(); err != nil {
 			t.Fatal(err)
@@ -203,7 +203,7 @@ func TestWrappedPoolIsRefused(t *testing.T) {
 func TestMissingTransactionIsRefused(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		for call, err := range writeIn(t.Context(), db.Open(waybill.NewRegistry()), waybill.TxFrom(t.Context())) {
+		for call, err := range writeIn(t.Context(), db.Open(waybill.NewRegistry("shop")), waybill.TxFrom(t.Context())) {
 			if !errors.Is(err, store.ErrNoTx) || !refuses(err, "waybill.WithTx") {
 				t.Errorf("%s: %v", call, err)
 			}

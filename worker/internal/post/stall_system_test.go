@@ -55,7 +55,7 @@ var senders = map[string]newRunFunc{
 			return webhooks.Endpoint{URL: url, Secrets: []string{webhooks.NewSecret()}}, nil
 		}
 		type order struct{}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[order](reg, "order.placed")
 		webhooks.On(reg, "webhooks", func(context.Context, order) ([]string, error) { return nil, nil }, lookup, webhooks.Options{
 			Options: waybill.Options{Timeout: timeout}, AllowNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},

@@ -20,7 +20,7 @@ var Lanes = []string{"mail", "crm"}
 // Registry declares the events and receivers. Each receiver has a concurrency below the consumer's 10 slots, so that
 // other work continues if its destination hangs.
 func Registry() *waybill.Registry {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	limit := &waybill.Flow{Limit: waybill.Limit{Concurrency: 4}}
 	waybill.On(reg, "mail.receipt", sendReceipt, waybill.Options{Lane: "mail", Flow: limit})

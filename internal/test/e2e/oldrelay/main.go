@@ -19,7 +19,7 @@ type posting struct {
 }
 
 func main() {
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[posting](reg, "account.posted")
 	waybill.On(reg, "report", func(context.Context, posting) error { panic("only the other processes have workers") })
 	reg.Add(waybill.Receiver{

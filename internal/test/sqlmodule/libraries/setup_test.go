@@ -55,7 +55,7 @@ func each(t *testing.T, test func(*testBundle)) {
 }
 
 func setup(t *testing.T, db *stores.Database) *testBundle {
-	st := db.Open(waybill.NewRegistry())
+	st := db.Open(waybill.NewRegistry("shop"))
 	db.Exec(`CREATE TABLE shop_order (item text)`)
 	tasks := must(waybillasynq.NewOutbox(st, asynq.RedisClientOpt{Addr: miniredis.RunT(t).Addr()}, asynq.Config{}))
 	messages := must(waybillamqp.NewOutbox(st, "amqp://127.0.0.1")) // connects only in Run

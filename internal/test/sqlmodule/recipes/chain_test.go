@@ -53,7 +53,7 @@ func TestChainRunsEachNextStepOnce(t *testing.T) {
 				return nil
 			}
 		}
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		declareVideos(reg, step("encode", 2), step("publish", 3))
 		waybill.Declare[waybill.Failure](reg, "video.failed")
 		waybill.On(reg, "video.apologize", func(_ context.Context, f waybill.Failure) error {
@@ -75,7 +75,7 @@ func TestChainContinuesIfARunningStepIsCancelled(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var steps seen
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		encode := func(context.Context, int64) error { time.Sleep(2 * stepWait); return nil }
 		declareVideos(reg, encode, func(context.Context, int64) error { steps.add("publish"); return nil })
 		waybill.Declare[waybill.Failure](reg, "video.failed")
@@ -95,7 +95,7 @@ func TestStepThatFailsBetweenTwoEventsFiresEachOnce(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var runs, steps seen
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[VideoUploaded](reg, "video.uploaded")
 		waybill.Declare[VideoEncoded](reg, "video.encoded")
 		waybill.On(reg, "video.encode", func(ctx context.Context, _ VideoUploaded) error {

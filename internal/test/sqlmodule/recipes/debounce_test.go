@@ -33,7 +33,7 @@ func TestDebounceRunsAfterTheLastEvent(t *testing.T) {
 	const quiet, gap, changes = 10 * time.Second, 4 * time.Second, 10
 	run := func(t *testing.T, wait, delay time.Duration) (runs []string) {
 		var mu sync.Mutex
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[CustomerChanged](reg, "customer.changed")
 		byCustomer := waybill.KeyOf(func(e CustomerChanged) string { return e.Customer })
 		waybill.On(reg, "search.index", func(ctx context.Context, e CustomerChanged) error {

@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 func runJobWorker() error {
 	proceed := make(chan os.Signal, 1)
 	signal.Notify(proceed, syscall.SIGUSR1)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
 		lines, err := writePage(ctx, tx, page)
 		fmt.Println("page", page)
@@ -81,7 +81,7 @@ type processBundle struct {
 func setupProcesses(t *testing.T) *processBundle {
 	bubble.WallClock(t)
 	db := stores.Postgres(t, shared)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declareImport(reg, nil) // only the workers run it
 	createJobTables(db)
 	b := &processBundle{testBundle: &testBundle{T: t, store: db.Open(reg), db: db.SQL()}, database: db}

@@ -100,7 +100,7 @@ func eachWithJob(t *testing.T, afterWrite func(page, run int) error, test func(*
 			t.Skip("the statements on the program's own table are those of PostgreSQL and SQLite")
 		}
 		var runs seen
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
 			lines, err := writePage(ctx, tx, page)
 			return lines, errors.Join(err, afterWrite(page, runs.add(fmt.Sprint(page))))
@@ -175,7 +175,7 @@ func TestLongJobRepeatsAPageThatLosesItsConnection(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		var runs seen
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
 			lines, err := writePage(ctx, tx, page)
 			if runs.add(fmt.Sprint(page)) == 1 && page == 10 {
@@ -196,7 +196,7 @@ func TestLongJobRepeatsAPageThatLosesItsConnection(t *testing.T) {
 func TestLongJobImportsAPageWithTwoEventsOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		declareImport(reg, func(ctx context.Context, tx *sql.Tx, _ string, page int) (int, error) {
 			time.Sleep(time.Second)
 			return writePage(ctx, tx, page)

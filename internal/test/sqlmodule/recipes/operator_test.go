@@ -115,7 +115,7 @@ func TestPublisherAfterFailureCancelAndReplay(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var broker countingBroker
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		declarePublisher(reg, &broker)
 		b := setup(t, db, reg)
 		b.fire(InvoiceChanged{"a", "1"}, InvoiceChanged{"a", "2"}, InvoiceChanged{"b", "1"})
@@ -131,7 +131,7 @@ func TestDebounceAfterFailureCancelAndReplay(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var runs seen
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[CustomerChanged](reg, "customer.changed")
 		byCustomer := waybill.KeyOf(func(e CustomerChanged) string { return e.Customer })
 		waybill.On(reg, "search.index", func(ctx context.Context, e CustomerChanged) error {
@@ -160,7 +160,7 @@ func TestPriorityAfterFailureCancelAndReplay(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		var runs seen
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[Export](reg, "export.requested")
 		waybill.On(reg, "export.run", func(_ context.Context, e Export) error {
 			return runs.failOnce(e.Class, "urgent")

@@ -25,7 +25,7 @@ func TestUrgentClassOvertakesTheBacklog(t *testing.T) {
 	// run returns the classes in the order of their starts. The urgent exports are fired when bulk ones run.
 	run := func(t *testing.T, flow *waybill.Flow) (started []string) {
 		var mu sync.Mutex
-		reg := waybill.NewRegistry()
+		reg := waybill.NewRegistry("shop")
 		waybill.Declare[Export](reg, "export.requested")
 		waybill.On(reg, "export.run", func(_ context.Context, e Export) error {
 			mu.Lock()

@@ -109,7 +109,7 @@ func publishInvoices(t *testing.T, db *stores.Database, withoutIDs bool) map[str
 	client := connect(t, server)
 	stream := must(client.CreateStream(ctx, invoices))
 	broker := &unreliable{Publisher: client, withoutIDs: withoutIDs}
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declarePublisher(reg, broker)
 	b := setup(t, db, reg)
 
@@ -170,7 +170,7 @@ func TestPublisherStartsAfterTheStreamHasChangedAndDuringAnOutage(t *testing.T) 
 
 	server.Stop()
 	client := connect(t, server)
-	reg := waybill.NewRegistry()
+	reg := waybill.NewRegistry("shop")
 	declarePublisher(reg, client)
 	b := setup(t, stores.SQLite(t, shared), reg)
 	must(b.store.FireAll(ctx, InvoiceChanged{"a", "1"}, InvoiceChanged{"a", "2"}))

@@ -67,7 +67,7 @@ func main() {
 	redis := must(asynq.ParseRedisURI(os.Getenv("REDIS_URL")))
 	config := asynq.Config{Concurrency: 10}
 	must(waybillmysql.Migrate(ctx, dsn))
-	store := must(waybillmysql.Open(ctx, dsn, waybill.NewRegistry()))
+	store := must(waybillmysql.Open(ctx, dsn, waybill.NewRegistry("shop")))
 	outbox := must(waybillasynq.NewOutbox(store, redis, config))
 	go outbox.Run(ctx)
 

@@ -1,0 +1,10 @@
+package declared
+
+const sqliteInto = ` INTO waybill_declaration (kind, name, service, value, declared_at) VALUES (@kind, @name, @service, @value, @now)`
+
+var sqlite = statements{
+	ofKind: `SELECT name, service, value, declared_at FROM waybill_declaration WHERE kind = @kind ORDER BY name`,
+	add:    `INSERT OR IGNORE` + sqliteInto,
+	set:    `INSERT OR REPLACE` + sqliteInto,
+	remove: `DELETE FROM waybill_declaration WHERE kind = @kind AND name = @name`,
+}
