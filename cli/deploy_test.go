@@ -142,7 +142,7 @@ func checkYAML(t *testing.T, path string, data []byte) {
 		}
 	}
 	if filepath.Base(path) == "receivers.yaml" {
-		if err := declare.Load(waybill.NewRegistry("shop"), path); err != nil {
+		if err := declare.Load(waybill.NewRegistry(""), path); err != nil {
 			t.Error(err)
 		}
 	}

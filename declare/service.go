@@ -11,8 +11,10 @@ func (f *file) readService(top *section, declaresWork bool) {
 		return
 	}
 	f.service = top.text("service")
-	probe := waybill.NewRegistry(f.reg.Service())
-	if probe.SetService(f.service); probe.Err() != nil {
-		top.fail("service", "%v", probe.Err())
+	if named := f.reg.Service(); f.service != "" && named != "" && f.service != named {
+		top.fail("service", "%.120q differs from %q, which the program, --service or an earlier file has set: use one name",
+			f.service, named)
+		return
 	}
+	top.failWith("service", waybill.NewRegistry(f.service).Err())
 }

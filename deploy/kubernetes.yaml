@@ -12,6 +12,7 @@ metadata:
   name: waybill
 data:
   receivers.yaml: |
+    service: shop
     default_lease: 80s # how long the jobs of a lost node wait
     receivers:
       - key: crm.notify

@@ -1,6 +1,9 @@
 # All relays, workers and applications that fire events need this file. Restart them after
 # a change. A restart loses no delivery.
 
+# Give each application that shares the database a name of its own.
+service: shop
+
 # The jobs of a lost machine start again after this time, instead of 5 minutes. Running jobs
 # still survive a database outage of a minute.
 default_lease: 80s

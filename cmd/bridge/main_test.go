@@ -30,7 +30,7 @@ func deliver(t *testing.T, to string, environment ...string) *process.Process {
 	t.Helper()
 	dir := t.TempDir()
 	receivers := filepath.Join(dir, "receivers.yaml")
-	if err := os.WriteFile(receivers, []byte("receivers: [{key: crm, event: '*', http: '"+to+"'}]"), 0o600); err != nil {
+	if err := os.WriteFile(receivers, []byte("service: shop\nreceivers: [{key: crm, event: '*', http: '"+to+"'}]"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	bridge := func(arguments ...string) *process.Process {

@@ -97,7 +97,7 @@ func importAndRepair(t *testing.T, address string) {
 	}
 
 	body(http.PostForm(site+"/categories", url.Values{"name": {"garden"}}))
-	operator := must(open(ctx, address, waybill.NewRegistry("shop")))
+	operator := must(open(ctx, address, waybill.NewRegistry("")))
 	defer operator.close()
 	if retried := must(ops.Retry(ctx, operator.store, store.Filter{Batch: 1}, ops.Action{By: "operator"})); retried != 12 {
 		t.Errorf("retried %d deliveries, want 12", retried)

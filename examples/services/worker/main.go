@@ -39,7 +39,7 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-	reg := waybill.NewRegistry("shop")
+	reg := waybill.NewRegistry("mail")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt, waybill.Options{Subscribe: true, Lane: "mail"})
 

@@ -9,9 +9,9 @@ import (
 // LongTransaction is the age at which a migration no longer expects a transaction to end soon.
 const LongTransaction = 5 * time.Second
 
-// Steps 3, 6, 8 and 9 wait at most 0.2 s for each lock, so they never get their locks while longer transactions overlap.
-// The last two also lock their tables in the opposite order to most acks. Steps can't change, so this statement runs
-// before them in the same transaction and takes their locks, with longer waits and in several orders.
+// Steps 3, 6, 8, 9 and 11 wait at most 0.2 s for each lock, so they never get their locks while longer transactions
+// overlap. Steps 8 and 9 also lock their tables in the opposite order to most acks. Steps can't change, so this statement
+// runs before them in the same transaction and takes their locks, with longer waits and in several orders.
 //
 // A longer wait must not make PostgreSQL end the application's transaction for a deadlock. A session looks for one only
 // once, after it has waited for deadlock_timeout. Two rules ensure that the migration is the one to yield:
@@ -143,6 +143,8 @@ func lockOrders(format int) [][]string {
 		}
 	case 9:
 		return [][]string{{firing, history, delivery, tally}, {firing, delivery, history, tally}, {tally, history, delivery}}
+	case 11:
+		return [][]string{{firing, event}, {event}} // the first has to yield to a transaction that reads events and then fires
 	}
 	return nil
 }

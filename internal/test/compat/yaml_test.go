@@ -19,6 +19,7 @@ func load(t *testing.T, text string) (*waybill.Registry, error) {
 }
 
 const everyField = `
+service: shop
 receivers:
 - {key: defaults, event: e, http: 'http://127.0.0.1:9'}
 - {key: short, event: '*', exec: ['true']}

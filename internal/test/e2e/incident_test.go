@@ -36,7 +36,8 @@ type incident struct {
 	fixes     []*process.Process
 }
 
-const shopReceivers = `receivers:
+const shopReceivers = `service: shop
+receivers:
   - {key: crm.notify, event: order.placed, lane: crm, http: 'http://%[1]s/crm'}
   - {key: mail.receipt, event: order.placed, http: 'http://%[2]s/mail'}
   - {key: search.index, event: order.placed, http: 'http://%[2]s/search'}

@@ -23,7 +23,7 @@ func TestNamespacesAreSeparate(t *testing.T) {
 	destinations := map[string]*destination{}
 	for _, name := range []string{"mail", "billing"} {
 		to := newDestination(t)
-		flags := []string{"--namespace", name, "--receivers", b.file(fmt.Sprintf("receivers: [{key: %s, event: '*', http: '%s'}]", name, to.URL))}
+		flags := []string{"--namespace", name, "--receivers", b.file(fmt.Sprintf("service: %s\nreceivers: [{key: %[1]s, event: '*', http: '%s'}]", name, to.URL))}
 		b.run("bridge", append(flags, "migrate")...)
 		running[name], destinations[name] = b.start("bridge", append(flags, "run")...), to
 		lines := b.file(strings.Repeat(`{"name":"order.placed","payload":{}}`+"\n", events))

@@ -32,7 +32,7 @@ func startLongRun(t *testing.T, database, queue string, victims func(*testBundle
 	t.Helper()
 	r := &longRun{testBundle: &testBundle{T: t, url: database, to: newDestination(t)}}
 	r.to.respond = func(_ http.ResponseWriter, request *http.Request) { r.cancelled.Store(request.Context().Err() != nil) }
-	receivers := r.file(fmt.Sprintf(`receivers: [{key: notify, event: '*', lease: 1h, timeout: 1h, http: '%s'}]`, r.to.URL))
+	receivers := r.file(fmt.Sprintf("service: shop\nreceivers: [{key: notify, event: '*', lease: 1h, timeout: 1h, http: '%s'}]", r.to.URL))
 	r.env = []string{"WAYBILL_STORE=" + database, "WAYBILL_BACKEND=" + queue, "WAYBILL_RECEIVERS=" + receivers}
 	r.run("bridge", "migrate")
 	r.answer = r.to.hold()

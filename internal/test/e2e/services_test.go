@@ -41,7 +41,7 @@ type release struct {
 const lastRelease = 3
 
 func (r release) registry(to *record) *waybill.Registry {
-	reg := waybill.NewRegistry("shop")
+	reg := waybill.NewRegistry(r.Service)
 	reg.AddLane(r.Service, waybill.LaneOptions{QueueLease: bankLease})
 	waybill.Declare[posting](reg, postingName)
 	options := waybill.Options{Lane: r.Service, Subscribe: r.Subscribe, Lease: bankLease}

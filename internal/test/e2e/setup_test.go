@@ -39,8 +39,8 @@ import (
 // programs are the programs that the test binary runs if it is started under their names. So
 // the tests build nothing, and the race detector also checks the processes.
 var programs = map[string]func() int{
-	"bridge": func() int { return cli.Main(waybill.NewRegistry("shop")) },
-	"worker": func() int { return cli.Worker(waybill.NewRegistry("shop")) },
+	"bridge": func() int { return cli.Main(waybill.NewRegistry("")) },
+	"worker": func() int { return cli.Worker(waybill.NewRegistry("")) },
 	"shop":   func() int { return cli.Main(shop(os.Getenv("WAYBILL_STORE"))) },
 	"bank":   func() int { return cli.Main(bank(os.Getenv(bankRecord))) },
 
@@ -103,6 +103,7 @@ func setupOn(t *testing.T, database string, queueLease, runLease time.Duration) 
 	b := &testBundle{T: t, url: database, redis: services.OwnRedis(t), to: newDestination(t)}
 	b.queue = b.redis.URL
 	receivers := b.file(fmt.Sprintf(`
+service: shop
 receivers: [{key: notify, event: '*', lease: %s, timeout: 10m, max_attempts: 1, http: '%s'}]
 lanes: {default: {queue_lease: %s}}
 `, runLease, b.to.URL, queueLease))

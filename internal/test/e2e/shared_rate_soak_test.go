@@ -61,6 +61,7 @@ func (p *partner) counts() (distinct, repeated, refused int) {
 // The rate and the burst are those that docs/concurrency-and-rates.md gives for this quota. They bound the starts of runs.
 // The concurrency also bounds the requests that arrive together if a busy machine has held up the partner.
 const sharedRateReceivers = `
+service: shop
 receivers:
   - {key: import, event: import, lane: bulk, lease: 3s, http: '%[1]s', flow: &crm {shared_rate: crm, limit: {rate: 80/s, burst: 5, concurrency: 5}}}
   - {key: update, event: update, lane: urgent, lease: 3s, http: '%[1]s', flow: *crm}

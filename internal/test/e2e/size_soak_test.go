@@ -25,7 +25,7 @@ func TestAdvisedSlotsEndInTime(t *testing.T) {
 			t.Parallel()
 			b := &testBundle{T: t, url: services.Postgres(t), to: newDestination(t)}
 			b.to.respond = func(http.ResponseWriter, *http.Request) { time.Sleep(time.Second/2 + rand.N(time.Second)) }
-			receivers := b.file(fmt.Sprintf("receivers: [{key: mail, event: '*', http: '%s'}]", b.to.URL))
+			receivers := b.file(fmt.Sprintf("service: shop\nreceivers: [{key: mail, event: '*', http: '%s'}]", b.to.URL))
 			b.env = []string{"WAYBILL_STORE=" + b.url, "WAYBILL_RECEIVERS=" + receivers}
 			b.use(services.OwnRedis(t).URL)
 			b.open(waybill.NewRegistry("shop"), receivers)

@@ -59,7 +59,8 @@ func rideOutAnOutage(t *testing.T, db *stores.Database, queue string) {
 	t.Cleanup(broker.Close)
 	db.Open(waybill.NewRegistry("shop"))
 	b := &testBundle{T: t}
-	const receivers = `receivers: [{key: publish, event: '*', max_attempts: 1, flow: {by: key, ordered: true},
+	const receivers = `service: shop
+receivers: [{key: publish, event: '*', max_attempts: 1, flow: {by: key, ordered: true},
   http: {url: '%s', wait_while_down: true}}]`
 	b.env = []string{
 		"WAYBILL_STORE=" + db.URL(), "WAYBILL_BACKEND=" + queue, "WAYBILL_RECEIVERS=" + b.file(fmt.Sprintf(receivers, broker.URL)),

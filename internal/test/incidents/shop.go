@@ -151,7 +151,7 @@ func (s *Shop) registryWith(flow *waybill.Flow) *waybill.Registry {
 // OperatorRegistry returns the declarations of the commands and the dashboard. The stock program has none.
 func (s *Shop) OperatorRegistry() *waybill.Registry {
 	if s.stock {
-		return waybill.NewRegistry("shop")
+		return waybill.NewRegistry("")
 	}
 	return s.Registry()
 }

@@ -26,7 +26,7 @@ import (
 func TestMain(m *testing.M) {
 	switch os.Args[0] {
 	case "bridge":
-		os.Exit(cli.Main(waybill.NewRegistry("shop")))
+		os.Exit(cli.Main(waybill.NewRegistry("")))
 	case "program":
 		log.Fatal(runProgram(context.Background()))
 	}
@@ -50,6 +50,7 @@ type (
 
 // receiversFile declares the same as newRegistry. Without a timeout, a request would end after 30 s.
 const receiversFile = `
+service: shop
 receivers:
   - {key: book, event: posting, timeout: 5m, http: '%[1]s/run', flow: {by: Account, ordered: true}}
   - {key: send, event: mail, timeout: 5m, http: '%[1]s/run'}

@@ -13,7 +13,7 @@ const asBridge = "WAYBILL_DOCS_AS_BRIDGE"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asBridge) != "" {
-		os.Exit(cli.Main(waybill.NewRegistry("shop")))
+		os.Exit(cli.Main(waybill.NewRegistry("")))
 	}
 	os.Exit(m.Run())
 }

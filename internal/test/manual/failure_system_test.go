@@ -80,6 +80,7 @@ func TestActOnFailure(t *testing.T) {
 func TestActOnFailureWithoutGo(t *testing.T) {
 	t.Parallel()
 	s := newShell(t, "sqlite:shop.db", "local:", `
+service: shop
 receivers:
   - {key: parcel.ship, event: order.placed, exec: ["false"], max_attempts: 1, on_failure: parcel.failed}
   - {key: ticket.open, event: parcel.failed, exec: [sh, -c, "cat >>tickets"]}

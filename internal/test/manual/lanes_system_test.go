@@ -65,6 +65,7 @@ func TestRelayForEachLane(t *testing.T) {
 	_, section, _ := strings.Cut(pages(t)["operate/deploy.md"], "## A relay for each lane")
 	section, _, _ = strings.Cut(section, "\n## ")
 	s := newShell(t, services.Migrated(t), services.OwnRedis(t).URL, `
+service: shop
 receivers:
   - {key: stock.reserve, event: order.placed, exec: [sh, -c, "cat >>stock"]}
   - key: mail.receipt

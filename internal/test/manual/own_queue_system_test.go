@@ -103,7 +103,7 @@ func TestCommandsOnOwnQueue(t *testing.T) {
 	defer destination.Close()
 	folder := t.TempDir()
 	shop, server := buildShop(t, folder), services.OwnRedis(t)
-	writeFile(t, filepath.Join(folder, "receivers.yaml"), "receivers:\n- {key: a, event: order, http: '"+destination.URL+"'}\n")
+	writeFile(t, filepath.Join(folder, "receivers.yaml"), "service: shop\nreceivers:\n- {key: a, event: order, http: '"+destination.URL+"'}\n")
 	start := func(args ...string) *process.Process {
 		cmd := exec.Command(shop, args...)
 		cmd.Dir = folder

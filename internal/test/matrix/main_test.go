@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "bridge" {
-		os.Exit(cli.Main(waybill.NewRegistry("shop")))
+		os.Exit(cli.Main(waybill.NewRegistry("")))
 	}
 	if _, err := exec.LookPath("micromamba"); err != nil {
 		fmt.Fprintln(os.Stderr, "the matrix installs its servers from conda-forge: install micromamba and add it to PATH")

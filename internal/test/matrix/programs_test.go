@@ -156,7 +156,7 @@ func commands(t *testing.T, name, database, queue string) *program {
 	}))
 	t.Cleanup(destination.Close)
 	receivers := filepath.Join(t.TempDir(), "receivers.yaml")
-	must(t, os.WriteFile(receivers, fmt.Appendf(nil, "receivers: [{key: ship, event: '*', lease: %s, http: '%s'}]", runLease, destination.URL), 0o600))
+	must(t, os.WriteFile(receivers, fmt.Appendf(nil, "service: shop\nreceivers: [{key: ship, event: '*', lease: %s, http: '%s'}]", runLease, destination.URL), 0o600))
 	must(t, declare.Load(p.registry, receivers))
 	start := func(args ...string) *process.Process {
 		cmd := exec.Command(os.Args[0])

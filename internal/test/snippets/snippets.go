@@ -49,7 +49,7 @@ func Blocks(pages map[string]string, language string) (blocks []Block) {
 	return blocks
 }
 
-// Load loads each block as a receivers file, and returns the errors.
+// Load loads each block as a receivers file, as the stock command does, and returns the errors.
 func Load(t testing.TB, blocks []Block) (all error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "receivers.yaml")
@@ -57,7 +57,7 @@ func Load(t testing.TB, blocks []Block) (all error) {
 		if err := os.WriteFile(file, []byte(block.Text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := declare.Load(waybill.NewRegistry("shop"), file); err != nil {
+		if err := declare.Load(waybill.NewRegistry(""), file); err != nil {
 			all = errors.Join(all, fmt.Errorf("%s: %w", block.Place(), err))
 		}
 	}

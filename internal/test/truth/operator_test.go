@@ -88,7 +88,7 @@ var (
 
 // execute runs a command line. It uses the program of the receiver that the line names, because a replay needs that.
 func (s *scenario) execute(line string) (output string, failed bool) {
-	reg, args := waybill.NewRegistry("shop"), []string(nil)
+	reg, args := waybill.NewRegistry(""), []string(nil)
 	for _, word := range shellWord.FindAllString(line, -1)[1:] {
 		args = append(args, strings.Trim(word, "'"))
 		if r := s.receiver(word); r != nil && args[0] == "replay" {

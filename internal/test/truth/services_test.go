@@ -67,7 +67,7 @@ type receiver struct {
 
 // setUp starts one to three services with their traffic.
 func (s *scenario) setUp() {
-	s.stock = s.open(waybill.NewRegistry("shop"))
+	s.stock = s.open(waybill.NewRegistry(""))
 	s.fromSQL = s.oneIn(3)
 	if !s.oneIn(3) {
 		s.queue = &sharedQueue{lanes: map[string]chan waybill.Message{}}
@@ -151,7 +151,7 @@ func (s *scenario) addSchedule(owner, other *service) {
 
 // declare returns the registry of the service's newest release.
 func (s *scenario) declare(service *service) *waybill.Registry {
-	reg := waybill.NewRegistry("shop")
+	reg := waybill.NewRegistry(service.name)
 	waybill.Declare[payload](reg, placed)
 	for _, r := range service.receivers {
 		if r.style == webhook {

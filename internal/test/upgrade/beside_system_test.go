@@ -80,21 +80,25 @@ func (d *destination) arrivals(path string) []string {
 	return slices.Clone(d.got[path])
 }
 
-// service is the bridge command of one release, with a receivers file.
+// service is the bridge command of one release, with a receivers file. Its name is in a variable, because 0.14.0 would
+// refuse the field service.
 type service struct {
 	*testBundle
+	name    string
 	program string
 	flags   []string
 }
 
-func (b *testBundle) newService(program, receivers string, d *destination) service {
+func (b *testBundle) newService(name, program, receivers string, d *destination) service {
 	file := filepath.Join(b.TempDir(), "receivers.yaml")
 	b.must(os.WriteFile(file, []byte(strings.ReplaceAll(receivers, "URL", d.url)), 0o600))
-	return service{b, program, []string{"--store", b.options.URL, "--receivers", file, "--backend", "local:"}}
+	return service{b, name, program, []string{"--store", b.options.URL, "--receivers", file, "--backend", "local:"}}
 }
 
 func (s service) cmd(line string) *exec.Cmd {
-	return exec.Command(s.program, append(strings.Fields(line), s.flags...)...)
+	cmd := exec.Command(s.program, append(strings.Fields(line), s.flags...)...)
+	cmd.Env = append(cmd.Environ(), "WAYBILL_SERVICE="+s.name)
+	return cmd
 }
 
 // do runs a command that has to succeed, and must not take any process for one of an older release.
@@ -139,8 +143,8 @@ schedules:
 func TestCommandsOperateProcessesOfTheOtherRelease(t *testing.T) {
 	inBothDirections(t, func(b *testBundle, ofOperator, ofProcess string) {
 		d := b.newDestination()
-		operator := b.newService(ofOperator, operatedReceivers, d)
-		stop := b.newService(ofProcess, operatedReceivers, d).start("run")
+		operator := b.newService("shop", ofOperator, operatedReceivers, d)
+		stop := b.newService("shop", ofProcess, operatedReceivers, d).start("run")
 		b.exec(insertEntrySQL("new.incoming", "a", 1))
 		poll.Until(b, "the relay and the worker have started", func() bool {
 			return len(d.arrivals("/ledger")) == 1 && len(b.query("SELECT id FROM new.process")) == 2 &&
@@ -173,8 +177,8 @@ func TestCommandsOperateProcessesOfTheOtherRelease(t *testing.T) {
 func TestSubscriptionsAndDueTimesBesideTheOtherRelease(t *testing.T) {
 	inBothDirections(t, func(b *testBundle, ofProducer, ofSubscriber string) {
 		d := b.newDestination()
-		producer := b.newService(ofProducer, "receivers: [{key: plain, event: '*', http: URL/plain}]", d)
-		subscriber := b.newService(ofSubscriber,
+		producer := b.newService("shop", ofProducer, "receivers: [{key: plain, event: '*', http: URL/plain}]", d)
+		subscriber := b.newService("billing", ofSubscriber,
 			"receivers: [{key: subscriber, event: entry.made, http: URL/subscriber, subscribe: true, flow: {by: Key, ordered: true}}]", d)
 		stop := subscriber.start("run")
 		poll.Until(b, "the subscription exists", func() bool { return b.query("SELECT receiver FROM new.subscription") != nil })
@@ -201,5 +205,21 @@ func TestSubscriptionsAndDueTimesBesideTheOtherRelease(t *testing.T) {
 		b.equal("the subscriber's events", d.arrivals("/subscriber"), []string{"a1", "a2", "a3", "a4"})
 		b.equal("the producer's own deliveries", len(d.arrivals("/plain")), 5)
 		b.equal("unfinished deliveries", len(b.query("SELECT id FROM new.delivery")), 2)
+	})
+}
+
+// The changelog advises the variable for a rolling deploy, because of this refusal.
+func TestOnlyThisReleaseStoresTheService(t *testing.T) {
+	released, current := buildBridges(t)
+	onTheWallClock(t, func(b *testBundle) {
+		const receivers = "receivers: [{key: plain, event: '*', http: URL/plain}]"
+		d := b.newDestination()
+		b.migrate()
+		b.newService("shop", released, receivers, d).do("fire old --payload {}")
+		b.newService("shop", current, receivers, d).do("fire new --payload {}")
+		b.equal("events", b.rows("SELECT name, COALESCE(service, 'none') FROM new.event"), []string{"new|shop", "old|none"})
+
+		output, err := b.newService("shop", released, "service: shop\n"+receivers, d).cmd("fire old --payload {}").CombinedOutput()
+		b.says(fmt.Errorf("%v: %s", err, output), "exit status", "service")
 	})
 }

@@ -203,3 +203,26 @@ func TestNarrowGrantsOfMySQL(t *testing.T) {
 		})
 	}
 }
+
+func TestStep11ExtendsTheGrantsOfEachRole(t *testing.T) {
+	t.Parallel()
+	b := setup(t, "postgres").load(10)
+	roles := map[string]string{} // the rights on the table declaration
+	for grants, want := range map[string]string{
+		"SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill": "DELETE INSERT SELECT UPDATE",
+		"SELECT ON ALL TABLES IN SCHEMA waybill":                         "SELECT",
+		"DELETE ON new.history":                                          "INSERT SELECT",
+		"INSERT, UPDATE (unique_key_2) ON new.delivery":                  "",
+		"INSERT ON new.incoming":                                         "",
+	} {
+		role, _ := services.PostgresRole(t, b.source)
+		b.exec("GRANT " + grants + " TO " + role)
+		roles[role] = want
+	}
+	b.migrate()
+	for role, want := range roles {
+		got := b.rows(fmt.Sprintf(`SELECT CASE WHEN has_table_privilege('%s', 'new.declaration', privilege) THEN privilege ELSE '' END
+			FROM unnest('{SELECT,INSERT,UPDATE,DELETE,TRUNCATE}'::text[]) AS privilege`, role))
+		b.equal("rights", strings.TrimSpace(strings.Join(got, " ")), want)
+	}
+}

@@ -247,7 +247,7 @@ func TestCommandsRefuseOlderTables(t *testing.T) {
 	program := release.Build(t, release.Checkout, "cmd/bridge")
 	onOlderTables(t, func(b *testBundle) {
 		file := filepath.Join(b.TempDir(), "receivers.yaml")
-		b.must(os.WriteFile(file, []byte("receivers: [{key: pending, event: order, exec: ['true']}]"), 0o600))
+		b.must(os.WriteFile(file, []byte("service: shop\nreceivers: [{key: pending, event: order, exec: ['true']}]"), 0o600))
 		flags := []string{"--store", b.options.URL, "--receivers", file, "--backend", services.Redis(b)}
 		b.expectNoChange(func() {
 			for _, line := range commandsThatNeedTheTables {

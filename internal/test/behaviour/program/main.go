@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/behaviour"
+	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -76,7 +77,7 @@ func main() {
 }
 
 func setUp(ctx context.Context, config behaviour.Config, r *receiver) (database, engine) {
-	reg := newRegistry()
+	reg := either.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: "refund", Event: failureEvent, Run: func(context.Context, *waybill.Delivery) error { return nil },
 	})
@@ -104,12 +105,4 @@ func check(err error) {
 func must[T any](value T, err error) T {
 	check(err)
 	return value
-}
-
-// newRegistry compiles with both releases, because only the newer one takes a name.
-func newRegistry() *waybill.Registry {
-	if older, isOlder := any(waybill.NewRegistry).(func() *waybill.Registry); isOlder {
-		return older()
-	}
-	return any(waybill.NewRegistry).(func(string) *waybill.Registry)("shop")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/internal/connect/wire"
+	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/relay"
 )
 
@@ -19,7 +20,7 @@ type posting struct {
 }
 
 func main() {
-	reg := waybill.NewRegistry("shop")
+	reg := either.NewRegistry("shop")
 	waybill.Declare[posting](reg, "account.posted")
 	waybill.On(reg, "report", func(context.Context, posting) error { panic("only the other processes have workers") })
 	reg.Add(waybill.Receiver{

@@ -24,6 +24,7 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -62,7 +63,7 @@ func main() {
 		}
 		return nil
 	}
-	reg := waybill.NewRegistry()
+	reg := either.NewRegistry("shop")
 	waybill.Declare[entry](reg, "entry")
 	waybill.On(reg, "ledger", send, waybill.Options{
 		Flow:    &waybill.Flow{Key: waybill.KeyOf(func(e entry) string { return e.Key }), Ordered: true},
