@@ -29,13 +29,18 @@ const (
 	maxHeaders = 120 << 10
 )
 
-// texts returns everything that is text, by the name that operators see.
-func (m *publishing) texts() map[string]*string {
-	return map[string]*string{
-		stored.ExchangeHeader: &m.exchange, stored.RoutingKeyHeader: &m.key,
-		"content_type": &m.ContentType, "content_encoding": &m.ContentEncoding,
-		"correlation_id": &m.CorrelationId, "reply_to": &m.ReplyTo, "expiration": &m.Expiration,
-		stored.MessageIDHeader: &m.MessageId, stored.MessageTypeHeader: &m.Type, "user_id": &m.UserId, "app_id": &m.AppId,
+type namedText struct {
+	name  string
+	value *string
+}
+
+// texts returns everything that is text, by the name that operators see. A map would be allocated twice for each message.
+func (m *publishing) texts() [11]namedText {
+	return [...]namedText{
+		{stored.ExchangeHeader, &m.exchange}, {stored.RoutingKeyHeader, &m.key},
+		{"content_type", &m.ContentType}, {"content_encoding", &m.ContentEncoding},
+		{"correlation_id", &m.CorrelationId}, {"reply_to", &m.ReplyTo}, {"expiration", &m.Expiration},
+		{stored.MessageIDHeader, &m.MessageId}, {stored.MessageTypeHeader, &m.Type}, {"user_id", &m.UserId}, {"app_id", &m.AppId},
 	}
 }
 
@@ -47,8 +52,8 @@ func (m *publishing) numbers() map[string]*uint8 {
 // event returns the event that records m. It returns an error if RabbitMQ would refuse m.
 func (m *publishing) event() (event waybill.Event, err error) {
 	event = waybill.Event{Name: outboxName, Headers: map[string]string{}}
-	for name, text := range m.texts() {
-		switch {
+	for _, field := range m.texts() {
+		switch name, text := field.name, field.value; {
 		case len(*text) > maxText:
 			return event, fmt.Errorf("the %s has %d bytes: the limit of AMQP is %d", name, len(*text), maxText)
 		case !utf8.ValidString(*text) || strings.ContainsRune(*text, 0):
@@ -83,8 +88,8 @@ func (m *publishing) event() (event waybill.Event, err error) {
 // publishingOf returns what an event records.
 func publishingOf(event *waybill.Event) (m *publishing, err error) {
 	m = &publishing{mandatory: event.Headers["mandatory"] != ""}
-	for name, text := range m.texts() {
-		*text = event.Headers[name]
+	for _, field := range m.texts() {
+		*field.value = event.Headers[field.name]
 	}
 	for name, number := range m.numbers() {
 		if text := event.Headers[name]; text != "" {
