@@ -29,7 +29,7 @@ func TestServiceComesFromTheFileOrTheFlag(t *testing.T) {
 		b := setupStock(t, oneReceiver)
 		fire := func(flags ...string) []string { return append([]string{"fire", "e", "--payload", "{}"}, flags...) }
 		b.fails(1, []string{"service: shop"}, fire()...)
-		b.fails(1, []string{`"My Shop"`, "lower-case"}, fire("--service", "My Shop")...)
+		b.fails(1, []string{"--service", `"My Shop"`, "lower-case"}, fire("--service", "My Shop")...)
 		b.succeeds(fire("--service", "billing")...)
 
 		b.receivers = b.file("named.yaml", "service: shop\n"+oneReceiver)
@@ -37,6 +37,8 @@ func TestServiceComesFromTheFileOrTheFlag(t *testing.T) {
 		b.succeeds(fire("--service", "shop")...)
 		b.fails(1, []string{`"shop"`, `"billing"`, "use one name"}, fire("--service", "billing")...)
 
+		b.receivers = b.file("mail.yaml", "service: mail\nreceivers: [{key: b, event: e, subscribe: true, exec: ['true']}]")
+		b.succeeds("relay", "--once") // without receivers, fire needs a subscriber
 		b.receivers = ""
 		b.succeeds(fire()...)
 		b.succeeds("list")
