@@ -144,7 +144,8 @@ func lockOrders(format int) [][]string {
 	case 9:
 		return [][]string{{firing, history, delivery, tally}, {firing, delivery, history, tally}, {tally, history, delivery}}
 	case 11:
-		return [][]string{{firing, event}, {event}} // the first has to yield to a transaction that reads events and then fires
+		// Beginning with firing would make PostgreSQL abort a transaction that has read events and then fires one.
+		return [][]string{{event}}
 	}
 	return nil
 }
