@@ -32,6 +32,7 @@ With "--backend local:", you don't need a task queue at all.`,
 				return usagef("--poll %s: use a time above 0", p.poll)
 			}
 			a.warnOfUnusedPrune(cmd, false)
+			a.recordsKeep = true
 			all := func(string, waybill.LaneOptions) bool { return true }
 			if err := a.declareSome(all); err != nil {
 				return err

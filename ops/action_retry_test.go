@@ -76,7 +76,7 @@ func TestRefusedFilters(t *testing.T) {
 		wantError(t, err, "the limit -1 is negative")
 		_, err = ops.Prune(t.Context(), b, time.Hour, -1, byAnn)
 		wantError(t, err, "the limit -1 is negative")
-		_, err = ops.Prune(t.Context(), b, 0, 0, byAnn)
+		_, err = ops.Prune(t.Context(), b, -time.Hour, 0, byAnn)
 		wantError(t, err, "prune")
 		equal(t, "pending deliveries", b.count(store.Filter{Status: waybill.Pending}), 2)
 	})

@@ -102,11 +102,11 @@ func TestPrune(t *testing.T) {
 		b.SetClockOffset(0)
 		b.fire(1)
 		pruned, err := ops.Prune(t.Context(), b, 24*time.Hour, 0, ops.Action{DryRun: true})
-		equal(t, "dry run", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 1200, Attempts: 1200}, nil, 1201})
+		equal(t, "dry run", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 1200, Attempts: 1200, Failed: 1200}, nil, 1201})
 		pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 1100, byAnn)
 		equal(t, "with a limit", []any{pruned.Events, err, b.count(store.Filter{})}, []any{int64(1100), nil, 101})
 		pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 0, byAnn)
-		equal(t, "the rest", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 100, Attempts: 100}, nil, 1})
+		equal(t, "the rest", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 100, Attempts: 100, Failed: 100}, nil, 1})
 		equal(t, "first record", b.recorded()[0], map[string]any{
 			"action": "prune", "by": "ann@host", "reason": "the CRM is back", "events": 100.0, "filter": map[string]any{"older_than": "24h0m0s"},
 		})

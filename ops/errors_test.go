@@ -100,7 +100,7 @@ func TestWrongInputHasItsType(t *testing.T) {
 		for name, call := range map[string][]any{
 			"negative pause":        {ops.Pause, store.PauseRequest{Lane: "default", Reason: "x", For: -1}},
 			"negative pause of key": {ops.PauseKey, "crm", "acme", time.Duration(-1), byAnn},
-			"prune without keep":    {ops.Prune, time.Duration(0), 0, byAnn},
+			"negative keep":         {ops.Prune, time.Duration(-1), 0, byAnn},
 			"negative chunk":        {ops.PruneInBatches, time.Hour, 0, -1, byAnn},
 			"huge chunk":            {ops.PruneInBatches, time.Hour, 0, math.MaxInt, byAnn},
 			"burst without rate":    {ops.SetLimit, limit(ops.LimitValues{Burst: new(3)}), byAnn},

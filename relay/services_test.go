@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/store"
 )
@@ -89,8 +90,8 @@ func TestNegativeKeepDeletesNothing(t *testing.T) {
 		}
 		old.keep = time.Hour
 		b.once(b.new(Config{Store: old}), 0, 0)
-		if made := old.made(); len(made) != 1 || made[0].Keep != time.Hour {
-			b.Errorf("Once has made the requests %+v, want one with a keep of an hour", made)
+		if made := old.made(); len(made) != 1 || made[0].KeepOf("shop") != stored.Forever {
+			b.Errorf("Once has made the requests %+v, want one that follows the recorded time", made)
 		}
 	})
 }

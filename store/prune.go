@@ -1,7 +1,10 @@
 package store
 
 import (
+	"cmp"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -14,7 +17,11 @@ import (
 // With a waybill.Deletion it goes whole at that time. Owed events always stay, and so do the members
 // of an open batch. Locked events are left for the next time. Batches that ended before Keep go too.
 type PruneRequest struct {
+	// Keep is for the events of any service that isn't in Keeps, where "" stands for the events without one. A time of
+	// 100 years or more keeps them all, even those with their own retention.
 	Keep  time.Duration
+	Keeps map[string]time.Duration
+
 	After int64 // only events with larger ids
 	Limit int   // how many events to look at; defaults to 1000, and a store may look at fewer
 	// Rows limits the events, attempts and payloads that the batch deletes. A larger event takes
@@ -26,10 +33,13 @@ type PruneRequest struct {
 	DryRun bool
 }
 
+// KeepOf returns the time for the events of a service.
+func (p PruneRequest) KeepOf(service string) time.Duration { return cmp.Or(p.Keeps[service], p.Keep) }
+
 // Check refuses what would delete everything by mistake.
 func (p PruneRequest) Check() error {
-	if p.Keep <= 0 {
-		return input.Errorf("prune what settled %s ago: say how long to keep it", p.Keep)
+	if shortest := slices.Min(append(slices.Collect(maps.Values(p.Keeps)), p.Keep)); shortest <= 0 {
+		return input.Errorf("prune what settled %s ago: say how long to keep it", shortest)
 	}
 	if p.Rows < 0 || p.Rows > math.MaxInt32 {
 		return input.Errorf("prune in batches of %d rows: use 1 to %d", p.Rows, math.MaxInt32)
@@ -41,6 +51,7 @@ func (p PruneRequest) Check() error {
 type Pruned struct {
 	Events   int64 `json:"events"`
 	Attempts int64 `json:"attempts"` // rows of the history
+	Failed   int64 `json:"failed"`   // those of the events that have a failed delivery
 	Payloads int64 `json:"payloads"` // of events that stay
 	Next     int64 `json:"-"`        // After for the next batch; 0 if no old event is left
 }

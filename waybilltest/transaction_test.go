@@ -14,7 +14,7 @@ import (
 func TestTheStoreOfATestRefusesWhatProductionRefuses(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		reg, pool := waybill.NewRegistry(), services.Pool(t, services.Postgres(t))
+		reg, pool := waybill.NewRegistry("shop"), services.Pool(t, services.Postgres(t))
 		waybill.Declare[reading](reg, "reading")
 		other := waybill.Event{Name: "other", Payload: []byte("1")}
 		waybill.On(reg, "plain", func(ctx context.Context, _ reading) error {

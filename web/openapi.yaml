@@ -2224,6 +2224,9 @@ components:
                   type: array
                   items:
                       type: integer
+              keep:
+                  description: Keep is the one that a relay's store was opened with, in seconds. Forever is 100 years, and 0 means that it has none. It is nil for release 0.14.0.
+                  type: number
               keyed:
                   description: Keyed are those of Receivers whose deliveries have keys.
                   type: array
@@ -2306,6 +2309,9 @@ components:
                       type: string
               server:
                   description: Server names the run of the database server that has this lock. It is empty unless the end of the lock shows a kill.
+                  type: string
+              service:
+                  description: Service is the name in a relay's registry.
                   type: string
               session:
                   description: Session is the number of a lock that ends with the process.

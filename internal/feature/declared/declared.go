@@ -7,6 +7,7 @@ package declared
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/feature/plug"
@@ -47,13 +48,20 @@ type statements struct {
 
 var feature = sqldb.NewFeature("declarations", &postgres, &mysql, &sqlite)
 
-// Read returns the facts of a kind, by name.
-func (t Table) Read(ctx context.Context, kind Kind) ([]Fact, error) {
-	read := func(r scan.Row, f *Fact) error {
-		f.Kind = kind
-		return r.Scan(&f.Name, &f.Service, &f.Value, scan.Time(&f.Since))
+// Read returns the facts of some kinds, in one round trip where the database allows it.
+func (t Table) Read(ctx context.Context, kinds ...Kind) ([]Fact, error) {
+	found, reads := make([][]Fact, len(kinds)), make([]sqldb.Statement, len(kinds))
+	for i, kind := range kinds {
+		read := func(r scan.Row, f *Fact) error {
+			f.Kind = kind
+			return r.Scan(&f.Name, &f.Service, &f.Value, scan.Time(&f.Since))
+		}
+		reads[i] = sqldb.Query(&found[i], read, feature.SQL(t.db).ofKind, named.Args{"kind": string(kind)})
 	}
-	return sqldb.Find(ctx, t.db, "read the declarations", read, feature.SQL(t.db).ofKind, named.Args{"kind": string(kind)})
+	if err := t.db.Read(ctx, reads...); err != nil {
+		return nil, fmt.Errorf("read the declarations: %w", err)
+	}
+	return slices.Concat(found...), nil
 }
 
 // Add writes a fact unless its kind and name already have one. Read tells you whose is stored.

@@ -10,8 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/test/logtest"
+	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -28,9 +30,9 @@ type testBundle struct {
 	requests []store.PruneRequest
 }
 
-func (b *testBundle) Info() store.Info { return store.Info{Keep: b.keep} }
-
-func (*testBundle) HasOneWriter() bool { return false }
+func (b *testBundle) Info() store.Info {
+	return store.Info{Registry: b.Store.Info().Registry, Keep: b.keep}
+}
 
 func (b *testBundle) Prune(_ context.Context, request store.PruneRequest) (store.Pruned, error) {
 	time.Sleep(b.takes)
@@ -51,6 +53,7 @@ func (b *testBundle) Prune(_ context.Context, request store.PruneRequest) (store
 
 // run starts a Pruner, which ends with the test.
 func (b *testBundle) run(t *testing.T, settings prune.Settings) *logtest.Log {
+	b.Store = memstore.New(t, waybill.NewRegistry("shop"))
 	logger, log := logtest.New()
 	var running sync.WaitGroup
 	running.Go(func() { prune.New(b, logger, settings).Run(t.Context(), func(error) {}) })
@@ -153,7 +156,7 @@ func TestFailedPruneIsRepeatedAMinuteLater(t *testing.T) {
 
 func TestOnceBeginsWithTheOldestEvent(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		b := &testBundle{old: 1500}
+		b := &testBundle{Store: memstore.New(t, waybill.NewRegistry("shop")), old: 1500}
 		logger, _ := logtest.New()
 		prune.New(b, logger, prune.Settings{}).Once(t.Context())
 		wantBatchesAfter(t, "Once", b.during(0), 0, 1000, 1500)

@@ -42,7 +42,7 @@ func (d *mysqlDriver) open(reg *waybill.Registry) Store {
 	db := d.db
 	db.t.Helper()
 	options := mysql.Options{
-		Namespace: db.Namespace, Timeout: db.Timeout, Logger: db.Logger, Configure: services.MySQLDialer(db.t),
+		Namespace: db.Namespace, Keep: db.Keep, Timeout: db.Timeout, Logger: db.Logger, Configure: services.MySQLDialer(db.t),
 	}
 	if bubble.Inside(db.t) && !db.RealPolling { // by default, each simulated hour would cost 72,000 statements
 		options.NotifyInterval = time.Second

@@ -49,7 +49,7 @@ type postgresDriver struct {
 func (d *postgresDriver) open(reg *waybill.Registry) Store {
 	db := d.db
 	db.t.Helper()
-	options := postgres.Options{Namespace: db.Namespace, Timeout: db.Timeout, Logger: db.Logger}
+	options := postgres.Options{Namespace: db.Namespace, Keep: db.Keep, Timeout: db.Timeout, Logger: db.Logger}
 	st, err := postgres.Open(db.t.Context(), db.Pool, reg, options)
 	db.check(err)
 	return st

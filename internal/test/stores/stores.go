@@ -75,6 +75,7 @@ type Options struct {
 	Timeout time.Duration
 	Logger  *slog.Logger // defaults to no output
 
+	Keep time.Duration
 	// RealPolling is for tests of latency. Without it, MySQL only polls once a second in simulated time.
 	RealPolling bool
 
