@@ -44,12 +44,29 @@ func TestPruneUsesTheKeepOfRelays(t *testing.T) {
 		b := &changing{testBundle: setup(t, oneReceiver)}
 		b.fire()
 		b.succeeds("cancel", "--all")
-		for keep, want := range map[string]string{"1us": "pruned: 2", "90d": "pruned: 0", "forever": "pruned: 0"} {
+		for keep, want := range map[string]string{"1us": "pruned: 2", "90d": "pruned: 0"} {
 			t.Setenv("WAYBILL_KEEP", keep)
 			b.prints(want, "prune", "--dry-run")
 			b.prints("pruned: 0", "prune", "--dry-run", "--older-than", "1h")
 			b.prints("pruned: 2", "prune", "--dry-run", "--older-than", "1us")
 		}
-		b.fails(2, []string{"is for relays"}, "prune", "--keep", "forever")
+		b.fails(1, []string{"kept forever", "--older-than"}, "prune", "--keep", "forever")
+	})
+}
+
+func TestRetentionChangesTheTimeOfARetiredService(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := &changing{testBundle: setup(t, oneReceiver)}
+		b.prints("no service has recorded", "retention")
+		b.fire()
+		b.succeeds("cancel", "--all")
+		b.succeeds("relay", "--once", "--all-lanes", "--keep", "forever")
+		b.prints("shop: forever", "retention")
+		b.fails(1, []string{"shop: forever"}, "prune")
+		b.fails(1, []string{`"shpo" hasn't recorded`}, "retention", "shpo", "1d")
+		b.fails(2, []string{"180d"}, "retention", "shop", "6m")
+		b.prints("shop: 1µs", "retention", "shop", "1us")
+		b.prints("pruned: 2", "prune")
 	})
 }

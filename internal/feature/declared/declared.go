@@ -43,7 +43,6 @@ type statements struct {
 	ofKind string // returns the rows of @kind, by name
 	add    string // leaves an existing row as it is
 	set    string // replaces it
-	remove string
 }
 
 var feature = sqldb.NewFeature("declarations", &postgres, &mysql, &sqlite)
@@ -74,14 +73,6 @@ func (t Table) write(ctx context.Context, text string, f Fact) error {
 	args := named.Args{"kind": string(f.Kind), "name": f.Name, "service": f.Service, "value": f.Value}
 	if err := t.db.Write(ctx, sqldb.Exec(text, args)); err != nil {
 		return fmt.Errorf("record the %s of %q: %w", f.Kind, f.Name, err)
-	}
-	return nil
-}
-
-// Remove deletes a fact, if it exists.
-func (t Table) Remove(ctx context.Context, kind Kind, name string) error {
-	if err := t.db.Write(ctx, sqldb.Exec(feature.SQL(t.db).remove, named.Args{"kind": string(kind), "name": name})); err != nil {
-		return fmt.Errorf("delete the %s of %q: %w", kind, name, err)
 	}
 	return nil
 }

@@ -6,5 +6,4 @@ var mysql = statements{
 	ofKind: `SELECT name, service, value, declared_at FROM waybill_declaration WHERE kind = @kind ORDER BY name`,
 	add:    `INSERT IGNORE` + mysqlInto,
 	set:    `INSERT` + mysqlInto + ` ON DUPLICATE KEY UPDATE service = @service, value = @value, declared_at = @now`,
-	remove: `DELETE FROM waybill_declaration WHERE kind = @kind AND name = @name`,
 }

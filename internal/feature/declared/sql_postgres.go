@@ -9,5 +9,4 @@ var postgres = statements{
 	ofKind: `SELECT name, service, value, declared_at FROM waybill.declaration WHERE kind = @kind::text ORDER BY name COLLATE "C"`,
 	add:    postgresInsert + `NOTHING`,
 	set:    postgresInsert + `UPDATE SET service = excluded.service, value = excluded.value, declared_at = excluded.declared_at`,
-	remove: `DELETE FROM waybill.declaration WHERE kind = @kind::text AND name = @name::text`,
 }

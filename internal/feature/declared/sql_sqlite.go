@@ -6,5 +6,4 @@ var sqlite = statements{
 	ofKind: `SELECT name, service, value, declared_at FROM waybill_declaration WHERE kind = @kind ORDER BY name`,
 	add:    `INSERT OR IGNORE` + sqliteInto,
 	set:    `INSERT OR REPLACE` + sqliteInto,
-	remove: `DELETE FROM waybill_declaration WHERE kind = @kind AND name = @name`,
 }

@@ -13,12 +13,13 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-func (r recorded) String() string {
-	var parts []string
+func (r recorded) String() string { return strings.Join(r.lines(), ", ") }
+
+func (r recorded) lines() (lines []string) {
 	for _, service := range slices.Sorted(maps.Keys(r)) {
-		parts = append(parts, cmp.Or(service, "no service")+": "+span(r[service]))
+		lines = append(lines, cmp.Or(service, "no service")+": "+span(r[service]))
 	}
-	return strings.Join(parts, ", ")
+	return lines
 }
 
 func span(keep time.Duration) string {
@@ -32,34 +33,36 @@ func span(keep time.Duration) string {
 	return keep.String()
 }
 
-// cutoff says in words which events a prune at a time deletes, apart from those with their own retention.
-func (p Plan) cutoff(at time.Time) string {
-	before := func(keep time.Duration) string {
-		if keep >= stored.Forever {
-			return "never"
-		}
-		return fmt.Sprintf("before %s UTC (%s ago)", at.Add(-keep).UTC().Format("2006-01-02 15:04"), span(keep))
-	}
-	usual := p.Request.KeepOf("")
-	text := "those that finished " + before(usual)
-	if usual >= stored.Forever {
-		text = "none by their age"
-	}
-	for _, service := range slices.Sorted(maps.Keys(p.Request.Keeps)) {
-		if keep := p.Request.Keeps[service]; keep != usual {
-			text += fmt.Sprintf("; of the service %s: %s", service, before(keep))
-		}
-	}
-	return text
+// Recorded returns a line for each service that has recorded a time.
+func Recorded(ctx context.Context, st store.Store) ([]string, error) {
+	known, err := readFacts(ctx, st)
+	return known.all.lines(), err
 }
 
-// Describe returns the sentence of a preview about what an operator's prune deletes.
-func Describe(ctx context.Context, st store.Store, keep time.Duration) (string, error) {
+// Describe returns the lines of a preview about what an operator's prune deletes.
+func Describe(ctx context.Context, st store.Store, keep time.Duration) (lines []string, err error) {
 	plan, err := ForOperator(ctx, st, keep)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	now, err := st.Now(ctx)
-	return "which events: " + plan.cutoff(now) + ", and any whose own retention has ended. " +
-		"Their deliveries and finished batches go with them", err
+	add := func(whose string, keep time.Duration) {
+		if keep >= stored.Forever {
+			lines = append(lines, whose+": all are kept")
+			return
+		}
+		cutoff := now.Add(-keep).UTC().Format("2006-01-02 15:04")
+		lines = append(lines, fmt.Sprintf("%s: deleted if they finished before %s UTC (%s ago)", whose, cutoff, span(keep)))
+	}
+	for _, service := range slices.Sorted(maps.Keys(plan.Request.Keeps)) {
+		if service != "" {
+			add("events of "+service, plan.Request.Keeps[service])
+		}
+	}
+	if len(plan.Request.Keeps) == 0 {
+		add("all events", plan.Request.Keep)
+	} else {
+		add("events without a service", plan.Request.KeepOf(""))
+	}
+	return append(lines, "an event's own retention also applies, and its deliveries and finished batches go with it"), err
 }

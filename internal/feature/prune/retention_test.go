@@ -195,7 +195,7 @@ func TestAnUpgradeKeepsALongRetention(t *testing.T) {
 		s.runAPrune(mail)
 		s.once(nobody)
 		s.want("before the time is recorded", "sql.200 sql.60")
-		s.wantError("at least 200 days", s.prune(nobody, 0))
+		s.wantError("200 days", s.prune(nobody, 0))
 
 		s.open("shop", 365*day)
 		s.runAPrune(mail)
@@ -219,5 +219,83 @@ func TestARelayOfTheLastReleasePrunesItsEventsItself(t *testing.T) {
 		s.want("while it runs", "sql.20")
 		time.Sleep(3 * time.Minute)
 		s.want("after it has stopped", "")
+	})
+}
+
+func TestAMistakeThatIsStoppedAtOnceDeletesNothing(t *testing.T) {
+	eachShared(t, func(s shared) {
+		shop := s.open("shop", 0)
+		s.fire(shop, 10)
+		s.start(shop)
+		s.start(s.open("shop", 6*time.Minute))()
+		time.Sleep(130 * time.Second)
+		s.want("events", "shop.10")
+	})
+}
+
+func TestARelayThatOnlyRunsOnceIsAsSafeAsAnyOther(t *testing.T) {
+	eachShared(t, func(s shared) {
+		shop, mail, nobody := s.open("shop", 0), s.open("mail", 0), s.open("", 0)
+		s.once(mail)
+		s.fire(nobody, 10)
+		s.runAPrune(s.open("codes", 7*day))
+		s.want("with the default", "sql.10")
+
+		s.once(oneOff{shop, 90 * day})
+		s.once(oneOff{shop, 365 * day})
+		s.fire(shop, 200)
+		s.once(oneOff{shop, day})
+		s.runAPrune(shop)
+		s.wantError("<nil>", s.prune(nobody, 0))
+		s.want("with a longer time", "sql.10 shop.200")
+	})
+}
+
+func TestACommandWithoutAServiceRespectsItsLongerKeep(t *testing.T) {
+	eachShared(t, func(s shared) {
+		shop := s.open("shop", 0)
+		s.runAPrune(shop)
+		s.fire(shop, 400, 100)
+		s.wantError("<nil>", s.prune(oneOff{s.open("", 0), 365 * day}, 0))
+		s.want("events", "shop.100")
+	})
+}
+
+func TestOnlyARecordOrAnOperatorEndsTheHold(t *testing.T) {
+	eachShared(t, func(s shared) {
+		mail, nobody := s.open("mail", 0), s.open("", 0)
+		s.fire(nobody, 200)
+		s.Exec(`UPDATE #event SET keep_seconds = 3600`)
+		s.runAPrune(mail)
+		s.once(oneOff{mail, 365 * day})
+		s.runAPrune(mail)
+		s.wantError("200 days", s.prune(mail, 7*day))
+		s.want("after a service's commands", "sql.200")
+		s.wantError("<nil>", s.prune(nobody, 30*day))
+		s.want("after a prune of the whole store", "")
+	})
+}
+
+func TestAWeeklyPruneIsNoLongRetention(t *testing.T) {
+	eachShared(t, func(s shared) {
+		s.fire(s.open("", 0), 36)
+		s.once(s.open("shop", 0))
+		s.want("events", "")
+	})
+}
+
+func TestARelayOfTheLastReleaseCanComeBack(t *testing.T) {
+	eachShared(t, func(s shared) {
+		mail := s.open("mail", 0)
+		s.runAPrune(mail)
+		s.fire(s.open("", 0), 60)
+		if err := mail.Heartbeat(s.Context(), store.Process{ID: "old", Kind: "relay", Queue: &store.QueueState{}}); err != nil {
+			s.Fatal(err)
+		}
+		s.once(mail)
+		s.want("while it runs", "sql.60")
+		time.Sleep(3 * time.Minute)
+		s.once(mail)
+		s.want("after it has stopped again", "sql.60")
 	})
 }

@@ -3,9 +3,10 @@ package prune
 import (
 	"context"
 	"fmt"
-	"slices"
+	"strconv"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -16,55 +17,74 @@ import (
 // that knows how long the old events have to stay. Two facts show that somebody else does: a relay of that release is
 // still running, or the store has events that a prune with the recorded times would have deleted long ago.
 
-// upgradeSlack keeps a late prune from looking like a longer retention.
-const upgradeSlack = 24 * time.Hour
+// upgradeSlack keeps a weekly prune from looking like a longer retention.
+const upgradeSlack = 8 * 24 * time.Hour
 
 // statements are the texts for one database.
 type statements struct {
-	// oldest returns when the oldest events without a service were last changed, if nothing else has kept them.
+	// oldest returns when the oldest events without a service were last changed, and their own Keep,
+	// if nothing else has kept them.
 	oldest string
 }
 
 func statementsFor(prefix string) *statements {
 	return &statements{oldest: `
-SELECT COALESCE((SELECT max(ended_at) FROM ` + prefix + `history WHERE event_id = e.id), recorded_at)
+SELECT COALESCE((SELECT max(ended_at) FROM ` + prefix + `history WHERE event_id = e.id), recorded_at), COALESCE(keep_seconds, 0)
   FROM (SELECT id, recorded_at, service, keep_seconds FROM ` + prefix + `event ORDER BY id LIMIT 1000) AS e
- WHERE service IS NULL AND keep_seconds IS NULL
+ WHERE service IS NULL
    AND NOT EXISTS (SELECT 1 FROM ` + prefix + `delivery WHERE event_id = e.id)
-   AND NOT EXISTS (SELECT 1 FROM ` + prefix + `history WHERE event_id = e.id AND outcome = 'failed')
- ORDER BY id LIMIT 10`}
+   AND NOT EXISTS (SELECT 1 FROM ` + prefix + `history WHERE event_id = e.id AND outcome = 'failed')`}
 }
 
 var feature = sqldb.NewFeature("prune", statementsFor("waybill."), statementsFor("waybill_"), statementsFor("waybill_"))
 
-// holdForUpgrade reports whether the events that may be of release 0.14.0 have to stay. It sets Held if they will stay until
-// an operator does something.
-func (p *Plan) holdForUpgrade(ctx context.Context, st store.Store) (bool, error) {
-	relays, err := runningRelays(ctx, st)
-	if isOld := func(r store.QueueState) bool { return r.Keep == nil }; err != nil || slices.ContainsFunc(relays, isOld) {
-		return true, err // that relay prunes them itself
-	}
-	now, err := st.Now(ctx)
-	if err != nil {
-		return false, err
-	}
-	db := st.Tables().Searching()
-	oldest, err := sqldb.Find(ctx, db, "read the oldest events", scan.OneTime, feature.SQL(db).oldest)
-	if len(oldest) > 0 {
-		if age := now.Sub(slices.MinFunc(oldest, time.Time.Compare)); age > p.Request.Keep+upgradeSlack {
-			p.Held = fmt.Errorf("the events from before the upgrade were kept for at least %d days, but no service has recorded "+
-				"such a time, so they stay: start the relays with their Keep, or delete them with `bridge prune --older-than %s`",
-				age/(24*time.Hour), span(p.Request.KeepOf("")))
-		}
-	}
-	p.hasPassed = p.Held == nil && err == nil
-	return p.Held != nil, err
+type oldEvent struct {
+	changedAt   time.Time
+	keepSeconds int64
 }
 
-// endUpgrade makes sure that a later outage of the relays doesn't look like a longer retention.
-func (p *Plan) endUpgrade(ctx context.Context, st store.Store) error {
-	if !p.hasPassed {
-		return nil
+// holdForUpgrade returns a plan for the request, in which the events that may be of release 0.14.0 stay if they have to. It
+// judges by the records alone, because its result also counts for other processes.
+func (f facts) holdForUpgrade(ctx context.Context, st store.Store, request store.PruneRequest) (plan Plan, err error) {
+	plan.Request = request
+	plan.isHolding, err = anyRelay(ctx, st, func(r store.QueueState) bool { return r.Keep == nil }) // it prunes them itself
+	if !plan.isHolding && !f.isChecked && err == nil {
+		var age time.Duration
+		if age, err = unexplainedAge(ctx, st, f.all.request().Keep); age > 0 {
+			plan.isHolding = true
+			plan.Held = fmt.Errorf("some events from before the upgrade are %d days old, and no service has recorded such a long "+
+				"time, so they all stay: start the relays with their Keep, or delete the old ones with `bridge prune --older-than %s`, "+
+				"without a service or a receivers file", age/(24*time.Hour), span(f.all.longest()))
+		}
 	}
-	return declared.TableOf(st).Add(ctx, declared.Fact{Kind: checkedUpgrade})
+	if plan.isHolding {
+		plan.Request.Keep, plan.Request.Keeps[""] = stored.Forever, stored.Forever
+	}
+	return plan, err
+}
+
+// unexplainedAge returns the age of the oldest event without a service that keep would have deleted long ago, or 0.
+func unexplainedAge(ctx context.Context, st store.Store, keep time.Duration) (longest time.Duration, err error) {
+	now, err := st.Now(ctx)
+	if err != nil {
+		return 0, err
+	}
+	db := st.Tables().Searching()
+	read := func(r scan.Row, e *oldEvent) error { return r.Scan(scan.Time(&e.changedAt), &e.keepSeconds) }
+	oldest, err := sqldb.Find(ctx, db, "read the oldest events", read, feature.SQL(db).oldest)
+	for _, e := range oldest {
+		if age := now.Sub(e.changedAt); age > max(keep, time.Duration(e.keepSeconds)*time.Second)+upgradeSlack {
+			longest = max(longest, age)
+		}
+	}
+	return longest, err
+}
+
+// noteCheck makes sure that a later outage of the relays doesn't look like a longer retention, and that the check is
+// repeated after a relay of release 0.14.0 has come back.
+func (f facts) noteCheck(ctx context.Context, st store.Store, plan Plan) error {
+	if hasPassed := !plan.isHolding; hasPassed != f.isChecked {
+		return declared.TableOf(st).Set(ctx, declared.Fact{Kind: checkedUpgrade, Value: strconv.FormatBool(hasPassed)})
+	}
+	return nil
 }

@@ -28,8 +28,8 @@ var housekeepingFailingKind = definition{
 	Reads:     runsWithoutHeartbeat,
 	Reporters: []reporter{failingJobs, silentWorkers},
 	Unless:    allWritesRefused,
-	Remedy: always("Deliveries continue. Remove the cause that the error names, such as a foreign key, a trigger or a lock "+
-		"on Waybill's tables. Then check that the problem clears:", command.WatchStatus),
+	Remedy: always("Deliveries continue. Do what the error says, or remove the cause that it names, such as a foreign key, "+
+		"a trigger or a lock on Waybill's tables. Then check that the problem clears:", command.WatchStatus),
 }
 
 // failingJobs has one finding for each job, however many processes report it.
