@@ -47,8 +47,8 @@ type statements struct {
 
 var feature = sqldb.NewFeature("declarations", &postgres, &mysql, &sqlite)
 
-// Read returns the facts of some kinds, in one round trip where the database allows it.
-func (t Table) Read(ctx context.Context, kinds ...Kind) ([]Fact, error) {
+// Read returns the facts of some kinds. That takes one round trip where the database allows it, which other reads can share.
+func (t Table) Read(ctx context.Context, kinds []Kind, others ...sqldb.Statement) ([]Fact, error) {
 	found, reads := make([][]Fact, len(kinds)), make([]sqldb.Statement, len(kinds))
 	for i, kind := range kinds {
 		read := func(r scan.Row, f *Fact) error {
@@ -57,7 +57,7 @@ func (t Table) Read(ctx context.Context, kinds ...Kind) ([]Fact, error) {
 		}
 		reads[i] = sqldb.Query(&found[i], read, feature.SQL(t.db).ofKind, named.Args{"kind": string(kind)})
 	}
-	if err := t.db.Read(ctx, reads...); err != nil {
+	if err := t.db.Read(ctx, append(reads, others...)...); err != nil {
 		return nil, fmt.Errorf("read the declarations: %w", err)
 	}
 	return slices.Concat(found...), nil

@@ -2,6 +2,7 @@ package prune
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"time"
@@ -25,10 +26,11 @@ type statements struct {
 	// oldest returns when the oldest events without a service were last changed, and their own Keep,
 	// if nothing else has kept them.
 	oldest string
+	relays string // returns what each one reports
 }
 
 func statementsFor(prefix string) *statements {
-	return &statements{oldest: `
+	return &statements{relays: `SELECT queue FROM ` + prefix + `process WHERE kind = 'relay'`, oldest: `
 SELECT COALESCE((SELECT max(ended_at) FROM ` + prefix + `history WHERE event_id = e.id), recorded_at), COALESCE(keep_seconds, 0)
   FROM (SELECT id, recorded_at, service, keep_seconds FROM ` + prefix + `event ORDER BY id LIMIT 1000) AS e
  WHERE service IS NULL
@@ -37,6 +39,15 @@ SELECT COALESCE((SELECT max(ended_at) FROM ` + prefix + `history WHERE event_id 
 }
 
 var feature = sqldb.NewFeature("prune", statementsFor("waybill."), statementsFor("waybill_"), statementsFor("waybill_"))
+
+// scanIsOld reads whether a relay is of release 0.14.0, which reports no Keep.
+func scanIsOld(r scan.Row, isOld *bool) error {
+	var text []byte
+	err := r.Scan(&text)
+	var state struct{ Keep *float64 }
+	*isOld = json.Unmarshal(text, &state) != nil || state.Keep == nil
+	return err
+}
 
 type oldEvent struct {
 	changedAt   time.Time
@@ -47,7 +58,9 @@ type oldEvent struct {
 // judges by the records alone, because its result also counts for other processes.
 func (f facts) holdForUpgrade(ctx context.Context, st store.Store, request store.PruneRequest) (plan Plan, err error) {
 	plan.Request = request
-	plan.isHolding, err = anyRelay(ctx, st, func(r store.QueueState) bool { return r.Keep == nil }) // it prunes them itself
+	if f.hasOldRelay { // while it runs, it prunes them itself
+		plan.isHolding, err = anyRelay(ctx, st, func(r store.QueueState) bool { return r.Keep == nil })
+	}
 	if !plan.isHolding && !f.isChecked && err == nil {
 		var age time.Duration
 		if age, err = unexplainedAge(ctx, st, f.all.request().Keep); age > 0 {
