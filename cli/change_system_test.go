@@ -112,9 +112,9 @@ func TestEventsOfAFileAreDeletedWhole(t *testing.T) {
 		b.prints("pruned: 0", "prune")
 		b.deliver(3)
 		b.receivers = "" // the rows are enough
-		b.prints("would be pruned: 3", "prune", "--batch-size", "1", "--dry-run")
-		b.prints("pruned: 2", "prune", "--batch-size", "1", "--limit", "2")
-		b.prints("pruned: 1", "prune")
+		b.prints("would be pruned: 3", "prune", "--older-than", "30d", "--batch-size", "1", "--dry-run")
+		b.prints("pruned: 2", "prune", "--older-than", "30d", "--batch-size", "1", "--limit", "2")
+		b.prints("pruned: 1", "prune", "--older-than", "30d")
 		b.fails(2, []string{"--batch-size"}, "prune", "--batch-size", "0")
 	})
 }
@@ -124,7 +124,9 @@ func TestDeletedPayloadIsNamedAsTheReason(t *testing.T) {
 		b.release("key: crm", "events:\n  order.placed: {keep: 1s}\n")
 		b.fire()
 		b.deliver(1)
-		poll.Until(b.t, "the payload is deleted", func() bool { return strings.Contains(b.succeeds("prune").out, "payloads") })
+		poll.Until(b.t, "the payload is deleted", func() bool {
+			return strings.Contains(b.succeeds("prune", "--older-than", "30d").out, "payloads")
+		})
 		b.prints("its payload is deleted", "retry", "1", "--status", "succeeded")
 		b.prints("add --receiver", "replay", "1", "--reopen")
 		b.prints("its payload is deleted", "replay", "1", "--reopen", "--receiver", "crm")

@@ -59,6 +59,7 @@ func TestRetentionChangesTheTimeOfARetiredService(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := &changing{testBundle: setup(t, oneReceiver)}
 		b.prints("no service has recorded", "retention")
+		b.fails(1, []string{`"shop" hasn't recorded`}, "prune", "--service", "shop", "--older-than", "1us")
 		b.fire()
 		b.succeeds("cancel", "--all")
 		b.succeeds("relay", "--once", "--all-lanes", "--keep", "forever")
@@ -68,5 +69,8 @@ func TestRetentionChangesTheTimeOfARetiredService(t *testing.T) {
 		b.fails(2, []string{"180d"}, "retention", "shop", "6m")
 		b.prints("shop: 1µs", "retention", "shop", "1us")
 		b.prints("pruned: 2", "prune")
+		if got := b.succeeds("relay", "--once", "--all-lanes", "--keep", "90d").err; !strings.Contains(got, "bridge retention shop 90d") {
+			t.Errorf("a longer time that isn't recorded has no warning: %s", got)
+		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -73,6 +74,7 @@ func TestQuestion(t *testing.T) {
 	t.Parallel()
 	b := setupFailed(t, 101)
 	question := "101 deliveries of crm will be sent again, the oldest first. Continue? [y/N] "
+	minute := regexp.MustCompile(`\d+-\d+-\d+ \d+:\d+`)
 	for _, test := range []struct {
 		args   string
 		answer string // empty if there is no question
@@ -88,7 +90,10 @@ func TestQuestion(t *testing.T) {
 		{"cancel --all --receiver crm", "y\n", "cancelled: 101\n", "101 pending deliveries of crm will not be sent. Continue? [y/N] y\r\n"},
 		{"retry --status cancelled --yes", "", "retried: 101\n", ""},
 		{"cancel --all --yes", "", "cancelled: 202\n", ""},
-		{"prune --older-than 1us", "no\n", "", "106 events that finished more than 1us ago, or whose own retention has ended, will be deleted with their deliveries. Continue? [y/N] no\r\nnothing was changed\r\n"},
+		{"prune --older-than 1us", "no\n", "", "events of shop: deleted if they finished before NOW UTC (1µs ago)\r\n" +
+			"events without a service: deleted if they finished before NOW UTC (1µs ago)\r\n" +
+			"an event's own retention also applies, and its deliveries and finished batches go with it\r\n" +
+			"106 events will be deleted. Continue? [y/N] no\r\nnothing was changed\r\n"},
 	} {
 		tty := newTerminal(t)
 		var answer func()
@@ -99,7 +104,7 @@ func TestQuestion(t *testing.T) {
 		if got.status != 0 || got.out != test.out {
 			t.Errorf("%s: exit status %d, output %q, want %q", test.args, got.status, got.out, test.out)
 		}
-		poll.Until(t, "the text on the terminal", func() bool { return tty.screen.String() == test.screen })
+		poll.Until(t, "the text on the terminal", func() bool { return minute.ReplaceAllString(tty.screen.String(), "NOW") == test.screen })
 	}
 }
 

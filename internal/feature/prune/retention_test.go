@@ -151,6 +151,7 @@ func TestAShorterTimeWaitsForTheRelaysWithALongerOne(t *testing.T) {
 		s.start(s.open("shop", 7*day))
 		time.Sleep(130 * time.Second)
 		s.want("during the deploy", "shop.60 shop.5")
+		s.wantError("a running relay of shop", prune.Change(s.Context(), longer, "shop", 400*day))
 		stop()
 		time.Sleep(70 * time.Second)
 		s.want("after it", "shop.5")
@@ -177,12 +178,13 @@ func TestForeverNeedsATimeToPrune(t *testing.T) {
 func TestARelayThatOnlyRunsOnceHasItsTime(t *testing.T) {
 	eachShared(t, func(s shared) {
 		shop, codes := s.open("shop", 0), s.open("codes", 0)
-		s.fire(shop, 60)
 		s.fire(codes, 10)
-		s.once(oneOff{shop, 365 * day})
+		s.fire(s.open("", 0), 10)
 		s.once(oneOff{codes, 7 * day})
+		s.fire(shop, 60)
+		s.once(oneOff{shop, 365 * day})
 		s.runAPrune(s.open("mail", 0))
-		s.want("events", "shop.60")
+		s.want("events", "sql.10 shop.60")
 	})
 }
 
@@ -244,7 +246,7 @@ func TestARelayThatOnlyRunsOnceIsAsSafeAsAnyOther(t *testing.T) {
 		s.once(oneOff{shop, 90 * day})
 		s.once(oneOff{shop, 365 * day})
 		s.fire(shop, 200)
-		s.once(oneOff{shop, day})
+		s.once(shop)
 		s.runAPrune(shop)
 		s.wantError("<nil>", s.prune(nobody, 0))
 		s.want("with a longer time", "sql.10 shop.200")

@@ -65,9 +65,9 @@ func (f facts) holdForUpgrade(ctx context.Context, st store.Store, request store
 		var age time.Duration
 		if age, err = unexplainedAge(ctx, st, f.all.request().Keep); age > 0 {
 			plan.isHolding = true
-			plan.Held = fmt.Errorf("some events from before the upgrade are %d days old, and no service has recorded such a long "+
-				"time, so they all stay: start the relays with their Keep, or delete the old ones with `bridge prune --older-than %s`, "+
-				"without a service or a receivers file", age/(24*time.Hour), span(f.all.longest()))
+			plan.Held = fmt.Errorf("events from before the upgrade are up to %d days old, which is longer than any recorded time, "+
+				"so none of them are deleted: to keep them, run `bridge retention SERVICE TIME`; to delete them, run "+
+				"`bridge prune --older-than %s` without --service or --receivers", age/(24*time.Hour), span(f.all.longest()))
 		}
 	}
 	if plan.isHolding {

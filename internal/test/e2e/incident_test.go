@@ -261,7 +261,7 @@ func TestIncidentDiskFills(t *testing.T) {
 	i.must(err)
 	i.crm.Cut()
 	i.order() // is owed, so it stays
-	i.types("bridge prune --dry-run")
+	i.types("bridge prune --older-than 30d --dry-run")
 	if output := i.types("bridge prune --older-than 30d --yes --reason 'the disk is full'"); !strings.Contains(output, fmt.Sprint("pruned: ", old)) {
 		t.Errorf("the output is %q, want %d pruned events", output, old)
 	}
