@@ -38,13 +38,20 @@ func inBothDirections(t *testing.T, test func(b *testBundle, first, second strin
 				b.command(nil, released, "migrate", "--store", b.options.URL)
 				url := b.options.URL
 				if b.kind != "sqlite" { // this user only has the grants from before the migration
-					_, url = b.userWithTableGrants()
+					b.user, url = b.userWithTableGrants()
 				}
 				b.migrate()
 				b.options.URL = url
 				test(b, programs[0], programs[1])
 			})
 		})
+	}
+}
+
+// allowPruning follows the upgrade step for MySQL, whose migration can't extend grants. Only a prune needs that.
+func (b *testBundle) allowPruning() {
+	if b.kind == "mysql" {
+		b.exec("GRANT SELECT, INSERT, UPDATE, DELETE ON waybill_declaration TO " + b.user)
 	}
 }
 
@@ -142,6 +149,7 @@ schedules:
 // heartbeats what they can do. If a flag is missing there, it raises a critical alert and refuses some commands.
 func TestCommandsOperateProcessesOfTheOtherRelease(t *testing.T) {
 	inBothDirections(t, func(b *testBundle, ofOperator, ofProcess string) {
+		b.allowPruning()
 		d := b.newDestination()
 		operator := b.newService("shop", ofOperator, operatedReceivers, d)
 		stop := b.newService("shop", ofProcess, operatedReceivers, d).start("run")
@@ -176,6 +184,7 @@ func TestCommandsOperateProcessesOfTheOtherRelease(t *testing.T) {
 // subscriber runs the other release, and has to get the events in their order, and none before it is due.
 func TestSubscriptionsAndDueTimesBesideTheOtherRelease(t *testing.T) {
 	inBothDirections(t, func(b *testBundle, ofProducer, ofSubscriber string) {
+		b.allowPruning()
 		d := b.newDestination()
 		producer := b.newService("shop", ofProducer, "receivers: [{key: plain, event: '*', http: URL/plain}]", d)
 		subscriber := b.newService("billing", ofSubscriber,

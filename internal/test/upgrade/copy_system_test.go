@@ -102,7 +102,10 @@ func TestCopiesOfSQLite(t *testing.T) {
 		"VACUUM INTO": func(from, to *testBundle) { from.exec("VACUUM INTO '" + to.source + "'") },
 		"moved file":  func(from, to *testBundle) { from.db.Close(); from.must(os.Rename(from.source, to.source)) },
 		"rows into migrated tables": func(from, to *testBundle) {
+			keep := to.options.Keep
+			to.options.Keep = 0 // as with `bridge migrate`, which records none
 			to.migrate()
+			to.options.Keep = keep
 			script := "ATTACH '" + from.source + "' AS source;"
 			for table := range from.columns() {
 				script += "INSERT INTO " + table + " SELECT * FROM source." + table + ";"

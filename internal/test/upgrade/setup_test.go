@@ -46,6 +46,8 @@ type testBundle struct {
 
 	mu  sync.Mutex
 	ran []string
+
+	user string // the one in options.URL, if the test has created it
 }
 
 func setup(t *testing.T, kind string) *testBundle {
