@@ -278,6 +278,17 @@ func TestOnlyARecordOrAnOperatorEndsTheHold(t *testing.T) {
 	})
 }
 
+func TestAnOperatorCanRecordALongTimeBeforeAnyRelayHasRun(t *testing.T) {
+	eachShared(t, func(s shared) {
+		nobody := s.open("", 0)
+		s.fire(nobody, 400, 200)
+		s.wantError("hasn't recorded", prune.Change(s.Context(), nobody, "shop", 7*day))
+		s.wantError("<nil>", prune.Change(s.Context(), nobody, "shop", 395*day))
+		s.wantError("<nil>", s.prune(nobody, 0))
+		s.want("events", "sql.200")
+	})
+}
+
 func TestAWeeklyPruneIsNoLongRetention(t *testing.T) {
 	eachShared(t, func(s shared) {
 		s.fire(s.open("", 0), 36)
