@@ -66,6 +66,7 @@ func TestRetentionChangesTheTimeOfARetiredService(t *testing.T) {
 		b.prints("shop: forever", "retention")
 		b.fails(1, []string{"shop: forever"}, "prune")
 		b.fails(1, []string{`"shpo" hasn't recorded`}, "retention", "shpo", "1d")
+		b.fails(2, []string{"My Shop"}, "retention", "My Shop", "forever")
 		b.fails(2, []string{"180d"}, "retention", "shop", "6m")
 		b.prints("shop: 1µs", "retention", "shop", "1us")
 		b.prints("pruned: 2", "prune")
