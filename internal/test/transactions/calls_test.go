@@ -430,10 +430,13 @@ func (s *shop) pauseSchedule(ctx context.Context) error {
 
 // pretendToRun leaves the heartbeats of a relay behind, which would otherwise change the store during the test.
 func (s *shop) pretendToRun() {
-	var running []store.Process
-	time.AfterFunc(3*time.Second, func() { running, _ = s.store.Processes(s.Context()) })
+	running := make(chan []store.Process, 1)
+	time.AfterFunc(3*time.Second, func() {
+		processes, _ := s.store.Processes(s.Context())
+		running <- processes
+	})
 	s.run(s.store, 5*time.Second)
-	s.must(s.store.Heartbeat(s.Context(), running...))
+	s.must(s.store.Heartbeat(s.Context(), <-running...))
 }
 
 // runFormer runs an earlier release for a moment, which has a subscriber and a schedule with the same name.
