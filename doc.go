@@ -40,7 +40,7 @@
 //
 // # Guarantees
 //
-// An event exists if and only if its transaction committed. It goes to the receivers that the firing program declares,
+// An event exists if and only if its transaction committed. It goes to the receivers of the firing program's service,
 // and to any that subscribe (see [Options].Subscribe). Each of them runs at least once.
 //
 // A receiver can run twice, because a worker can die before it has recorded the success. So pass
@@ -76,7 +76,7 @@
 //   - One at a time, many in one call, or in a transaction: [On], [OnMany] and [OnTx].
 //   - Once for each of several destinations: [OnEach], and package [webhooks] for your customers' URLs.
 //   - At a URL or in a command: packages [httpreceiver] and [execreceiver], or [declare] for a YAML file.
-//   - From programs that don't declare the receiver: [Options.Subscribe].
+//   - From other services: [Options.Subscribe].
 //   - In order per customer, or with limits on concurrency and rates: [Flow] and [Limit].
 //   - Within one quota that several receivers share: [Flow.SharedRate].
 //   - After a delay, or only while they are fresh: [Options.Delay] and [Options.ExpiresAfter].

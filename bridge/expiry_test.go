@@ -189,8 +189,8 @@ func TestExpiryCountsFromTheEventOnEveryWayIn(t *testing.T) {
 		time.Sleep(70 * time.Second)
 		m.run(local.New(), 10)
 		expect("after the outage", "delayed:3 lasting:3 patient:3")
-		if n := db.Count("history WHERE outcome = 'cancelled' AND taken_at IS NULL"); n != 12 {
-			t.Errorf("%d deliveries expired without reaching a worker, want 12", n)
+		if n := db.Count("history WHERE outcome = 'cancelled' AND taken_at IS NULL"); n != 13 {
+			t.Errorf("%d deliveries expired without reaching a worker, want 13", n)
 		}
 
 		_, err = m.st.Retry(t.Context(), store.Filter{Status: waybill.Cancelled})

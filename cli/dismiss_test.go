@@ -11,11 +11,12 @@ func TestDismissMissedEvents(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, "receivers:\n- {key: audit, event: 'order.*', exec: ['true']}\n")
-		b.succeeds("relay", "--once", "--all-lanes")
-		declared := b.receivers
-		b.receivers = ""
 		b.succeeds("fire", "order.placed", "--payload", "{}", "--receivers", b.file("other.yaml", oneReceiver))
-		b.succeeds("relay", "--once", "--all-lanes", "--receivers", declared)
+		const by0140 = `INSERT INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+			SELECT 'audit', 'missed', id, name, recorded_at, true FROM waybill_event`
+		if _, err := b.openSQLite(waybill.NewRegistry("shop")).DB().ExecContext(t.Context(), by0140); err != nil {
+			t.Fatal(err)
+		}
 
 		b.outputHas("status", "audit missed 1 event", "set Subscribe", "bridge replay --receiver audit")
 		b.fails(2, []string{"name the kind of problem: missed,"}, "dismiss", "late")

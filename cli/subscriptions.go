@@ -45,7 +45,9 @@ func printSubscriptions(out io.Writer, all []ops.Subscription, now time.Time) {
 	table.lastLeft = true
 	for _, s := range all {
 		served := "now"
-		if !s.Served {
+		if !s.Served && s.Service != "" {
+			served = "no"
+		} else if !s.Served {
 			served = phrase.Clock(s.ServedAt, now)
 		}
 		table.add(s.Receiver, strings.Join(s.Events, ", "), phrase.Clock(s.Since, now), served,

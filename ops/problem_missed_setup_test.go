@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/feature/missed"
 	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -22,6 +20,8 @@ type missedBundle struct {
 	*testing.T
 	db   *stores.Database
 	tool store.Store // declares nothing
+
+	checked int64 // the last event that check has seen
 }
 
 var shared = stores.Options{Shared: true}
@@ -57,29 +57,16 @@ func (b *missedBundle) program(receivers ...waybill.Receiver) store.Store {
 	return b.db.Open(reg)
 }
 
-// check does what a relay of the program does after its start.
+// check records the new events that the program's receivers have missed, as a relay of 0.14.0 does.
 func (b *missedBundle) check(program store.Store) {
 	b.Helper()
-	b.relay(program)()
-}
-
-// relay returns a function for each pass of one relay.
-func (b *missedBundle) relay(program store.Store) (pass func()) {
-	logger, log := logtest.New()
-	checker := missed.New(program, logger)
-	return func() {
-		b.Helper()
-		checker.Once(b.Context())
-		log.Want(b, 0, "WARN")
+	for _, r := range program.Info().Registry.Receivers("") {
+		b.db.Exec(fmt.Sprintf(`
+INSERT INTO #missed (receiver, kind, event_id, event, recorded_at, confirmed)
+SELECT '%s', 'missed', id, name, recorded_at, true FROM #event WHERE id > %d AND name LIKE '%s'`,
+			r.Key, b.checked, strings.ReplaceAll(r.Event, "*", "%")))
 	}
-}
-
-// started returns a program with a relay that has run.
-func (b *missedBundle) started(receivers ...waybill.Receiver) store.Store {
-	b.Helper()
-	program := b.program(receivers...)
-	b.check(program)
-	return program
+	b.must(b.db.SQL().QueryRow(`SELECT COALESCE(max(id), 0) FROM ` + b.db.Prefix + `event`).Scan(&b.checked))
 }
 
 func (b *missedBundle) fire(program store.Store, name string, n int) []int64 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -80,7 +81,7 @@ func (p *twoPrograms) wantProblems(want ...string) {
 	equal(p, "problems", problemsOf(p.T, p.tool), want)
 }
 
-const startBilling = "\nNothing is lost. Start a relay in the subscriber's program. To list the subscriptions: " +
+const startBilling = "\nNothing is lost. Start a relay in the receiver's program. To list the subscriptions: " +
 	"$ bridge subscriptions"
 
 func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
@@ -90,7 +91,7 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 		time.Sleep(20 * time.Minute)
 		p.otherRelay()
 		p.wantProblems("no_relay: no relay is running for the subscriber billing: 3 deliveries are waiting, the oldest since 00:00:01" +
-			startBilling)
+			strings.Replace(startBilling, "Nothing", "If you have removed billing on purpose, run `bridge unsubscribe billing`. Otherwise, nothing", 1))
 
 		report, err := ops.Status(p.Context(), p.tool, nil)
 		if err != nil || len(report.Receivers) != 1 {

@@ -12,6 +12,8 @@ type ReplayOptions struct {
 	Early      bool // make scheduled deliveries due now
 	DryRun     bool // the caller rolls back, so the store may omit writes
 
+	Services []string // optional: leaves out the events that other services than these have fired
+
 	Choose  func(ReplayedDelivery) bool // optional: reports whether to add or reopen a delivery
 	Changed func(ReplayedDelivery)      // optional: called for each one that was added or reopened
 }

@@ -95,7 +95,9 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 		b.fire(1, event)
 	}
 	other := sqlitetest.File(t, file, waybill.NewRegistry("shop"))
-	must(other.FireAll(ctx, marked("unplanned", "unplanned"), marked("missed", "missed"), marked("targets", "replay")))
+	must(other.FireAll(ctx, marked("unplanned", "unplanned"), marked("missed", "missed")))
+	must(sqlitetest.File(t, file, waybill.NewRegistry("billing")).FireAll(ctx, marked("targets", "replay")))
+	must(b.store.DB().Exec(`UPDATE waybill_event SET service = NULL WHERE service = 'billing'`)) // so that only a replay plans it
 	must(b.store.DB().Exec(`INSERT INTO waybill_incoming (name, payload) VALUES ('targets', '{"card":"SECRETincoming"}')`))
 	former := schedule.Row{Name: "former", Current: schedule.Line{Spec: "@daily", Next: time.Now()}}
 	must(schedule.TableOf(b.store).Write(ctx, former))

@@ -1796,7 +1796,7 @@ components:
                   type: number
       ops.Subscription:
           type: object
-          required: [events, receiver, served, served_at, since, unplanned]
+          required: [events, receiver, served, since, unplanned]
           properties:
               error:
                   description: why one of them cannot be planned
@@ -1809,12 +1809,15 @@ components:
               receiver:
                   type: string
               served:
-                  description: a running relay declares the receiver with Subscribe
+                  description: a running relay declares the receiver, and with Subscribe if Service is empty
                   type: boolean
               served_at:
                   description: when one last ran, to the hour
                   type: string
                   format: date-time
+              service:
+                  description: Service is set for a receiver without Subscribe, which only gets the events of that service and those from SQL.
+                  type: string
               since:
                   type: string
                   format: date-time
@@ -2031,6 +2034,18 @@ components:
                   type: string
               worker:
                   type: string
+      store.Collision:
+          type: object
+          required: [name, owner, service]
+          properties:
+              is_schedule:
+                  type: boolean
+              name:
+                  type: string
+              owner:
+                  type: string
+              service:
+                  type: string
       store.Delivery:
           type: object
           required: [attempts, due_at, event, event_id, id, max_attempts, receiver, status]
@@ -2159,9 +2174,19 @@ components:
                   type: boolean
               cancels:
                   type: boolean
+              collisions:
+                  description: Collisions are the names that the process declares, but doesn't run. A process with several heartbeats sets it in only one.
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/store.Collision'
               connection_limit:
                   description: ConnectionLimit is the error and its remedy while MySQL keeps refusing new connections of the process. A process with several heartbeats sets it in only one.
                   type: string
+              declares:
+                  description: Declares has a digest of each thing that the process wants recorded, such as a receiver's OnFailure. A record stays while any running process has its digest. A process with several heartbeats sets it in only one.
+                  type: array
+                  items:
+                      type: string
               deduplicated:
                   description: Deduplicated are those of Schedules that fire nothing, because all their events have the same dedupe key.
                   type: array
@@ -2178,11 +2203,6 @@ components:
               fallback:
                   description: Fallback is why messages go to the second queue.
                   type: string
-              fired:
-                  description: Fired are the events that the process has fired in the last day. Only one of its rows has them.
-                  type: array
-                  items:
-                      type: string
               flow:
                   type: boolean
               foreign:
@@ -2273,9 +2293,6 @@ components:
               polling:
                   description: why no notifications arrive
                   type: string
-              program:
-                  description: Program is the path of the main package.
-                  type: string
               receivers:
                   description: Receivers are those of the relay's lane, because status can run without their declarations.
                   type: array
@@ -2311,7 +2328,7 @@ components:
                   description: Server names the run of the database server that has this lock. It is empty unless the end of the lock shows a kill.
                   type: string
               service:
-                  description: Service is the name in a relay's registry.
+                  description: Service is the name in the process's registry. It is empty for release 0.14.0.
                   type: string
               session:
                   description: Session is the number of a lock that ends with the process.
@@ -2334,23 +2351,9 @@ components:
               stalled:
                   description: messages wait and no worker takes any
                   type: boolean
-              subscribers:
-                  description: Subscribers has the events of each of Receivers that subscribes.
-                  type: object
-                  additionalProperties:
-                      type: array
-                      items:
-                          type: string
               trials:
                   $ref: '#/components/schemas/store.Trials'
                   description: Trials is set if the worker has the option Quarantine.
-              unchecked:
-                  description: 'Unchecked has the events of each receiver that could miss one unnoticed: it has targets, and does not subscribe.'
-                  type: object
-                  additionalProperties:
-                      type: array
-                      items:
-                          type: string
               undeclared:
                   description: Undeclared are the receivers that a worker lacks, and for which it got a message in the last minute.
                   type: array

@@ -122,9 +122,8 @@ func eventsByKey(uses []use) map[port.Key]int64 {
 	return found
 }
 
-// usesSQL finds the rows with @keys, by port.Key.Place.
+// usesSQL finds the deliveries with the unique @keys, by port.Key.Place.
 var usesSQL = [...]string{
-	dedupeKey:       `SELECT dedupe_key, id, 0 FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key IN (@keys)`,
 	firstUniqueKey:  `SELECT unique_key_1, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_1) WHERE unique_key_1 IN (@keys)`,
 	secondUniqueKey: `SELECT unique_key_2, event_id, id FROM waybill_delivery FORCE INDEX (by_unique_key_2) WHERE unique_key_2 IN (@keys)`,
 }
@@ -138,7 +137,12 @@ func (s *step) findUses(in *database, keys []port.Key) (all []use, err error) {
 		}
 		ofPlace := slices.DeleteFunc(slices.Clone(keys), func(key port.Key) bool { return key.Place != place })
 		for some := range slices.Chunk(column(ofPlace, func(key port.Key) string { return key.Text }), maxIDs) {
-			found, err := queryIn(s, in, read, text+` AND @visible`+limitSQL(-1), named.Args{"keys": some})
+			var found []use
+			if place == dedupeKey {
+				found, err = s.findDedupeUses(in, some)
+			} else {
+				found, err = queryIn(s, in, read, text+` AND @visible`+limitSQL(-1), named.Args{"keys": some})
+			}
 			if err != nil {
 				return nil, fmt.Errorf("look for keys: %w", err)
 			}

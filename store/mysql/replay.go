@@ -72,6 +72,7 @@ func (t replayTables) findEvents(s *step, q replay.Query) ([]int64, error) {
 	where := eventConditions(q.EventFilter)
 	where.Add(canRun)
 	where.AddIf(q.Missed, withoutDeliverySQL, t.replay.AllReceivers())
+	where.AddIf(q.Replay.Services != nil, `(service IS NULL OR service IN (%s))`, names(q.Replay.Services))
 	if q.Names != nil {
 		patterns := column(q.Names, func(name string) string {
 			return `name LIKE ` + where.Param(asLike.Replace(name)) + ` ESCAPE '!'`

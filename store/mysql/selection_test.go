@@ -11,7 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
-	"github.com/waybill-go/waybill/internal/feature/missed"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -98,7 +98,7 @@ func TestNoServiceWaitsForAProducer(t *testing.T) {
 
 			produce(func() { s.fireNow(n/2, plain) })
 			s.subscribe(crm)
-			_, dropped, err := subscription.TableOf(crm).End(s.ctx, "crm")
+			_, dropped, err := subscription.TableOf(crm).End(s.ctx, "crm", false)
 			s.must(err)
 			s.equal("dropped placeholders", dropped, int64(n))
 			s.must(producer.Commit())
@@ -119,7 +119,7 @@ func TestSelectionsWorkInATransactionThatHasFired(t *testing.T) {
 		in := s.store.WithTx(waybill.FromSQL(own))
 		deleted, err := incoming.TableOf(in).Delete(s.ctx, incoming.Filter{})
 		s.must(err)
-		_, dropped, err := subscription.TableOf(in).End(s.ctx, "crm")
+		_, dropped, err := subscription.TableOf(in).End(s.ctx, "crm", false)
 		s.must(err)
 		s.equal("deleted rows and placeholders", []int{deleted, int(dropped)}, []int{2, 1})
 	})
@@ -146,9 +146,9 @@ func TestFireSeesASubscriptionAfterItsSnapshotAndDoesNotLockIt(t *testing.T) {
 		s.fire(producer, order{})
 		s.subscribe(crm)
 		wanted := s.fire(producer, order{})
-		_, _, err := subscription.TableOf(crm).End(s.ctx, "crm")
+		_, _, err := subscription.TableOf(crm).End(s.ctx, "crm", false)
 		s.must(err)
-		time.Sleep(subscription.KnownInMySQLFor)
+		time.Sleep(owners.KnownInMySQLFor)
 		s.fire(producer, order{})
 		s.must(producer.Commit())
 		s.equal("placeholders, and those of the second event",
@@ -163,7 +163,7 @@ func TestABusyProgramDoesNotReadTheSubscriptionsForEachEvent(t *testing.T) {
 		s.fire(producer, order{})
 		services.MySQLExec(s.T, s.url, `RENAME TABLE waybill_subscription TO hidden`)
 		s.fire(producer, order{})
-		time.Sleep(subscription.KnownInMySQLFor)
+		time.Sleep(owners.KnownInMySQLFor)
 		_, err := s.tryFire(producer, order{})
 		wantError(s.T, err, "read the subscriptions")
 	})
@@ -206,30 +206,5 @@ func TestTheWatchFindsPlaceholdersAndRows(t *testing.T) {
 				s.equal("notifications for "+name, notifications(), int64(1))
 			}
 		}
-	})
-}
-
-func TestAnEventThatCommitsLateIsCheckedForMisses(t *testing.T) {
-	t.Parallel()
-	inShop(t, "mysql", func(s *shop) {
-		logger, log := logtest.New()
-		crm := s.crm(waybill.Options{})
-		checker := missed.New(crm, logger)
-		checker.Once(s.ctx)
-		s.fireNow(5001, plain) // more than one read of ids
-		late, undone := s.begin(), s.begin()
-		s.fire(late, order{})
-		s.fire(undone, order{})
-		newest := s.fireNow(2, plain)[1]
-		checker.Once(s.ctx)
-		checker.Once(s.ctx)
-		s.equal("misses beside the open transactions", s.count(`waybill_missed`), 5003)
-
-		s.must(late.Commit())
-		s.must(undone.Rollback())
-		missed.New(crm, logger).Once(s.ctx) // another relay
-		s.equal("misses", s.count(`waybill_missed`), 5004)
-		s.equal("watches at the newest event", s.count(fmt.Sprint(`waybill_watch WHERE checked_id = `, newest)), 1)
-		log.Want(s.T, 0, "WARN")
 	})
 }

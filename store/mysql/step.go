@@ -26,9 +26,10 @@ type step struct {
 	sentBegin bool
 	unsent    []request
 	inserted  []insertion
-	err       error    // of a statement that could not be built
-	notified  []string // lanes, for the commit
-	addsRows  bool     // makes the watch look after the commit
+	dedupe    *dedupeKeys // set by deliveriesOf
+	err       error       // of a statement that could not be built
+	notified  []string    // lanes, for the commit
+	addsRows  bool        // makes the watch look after the commit
 }
 
 // bounds are the statements around the writes of a step.

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -18,7 +19,7 @@ func TestOnlyAClaimCommitsWithoutWaitingForTheDisk(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		p := newPlanTables(t, services.Postgres(t)) // with one connection
-		p.fillDue([]string{planLane[0], orderedReceiver}, 10, 1)
+		p.fillDue([]string{planLane[0], stored.RabbitMQOutbox}, 10, 1)
 		p.run(`
 SET synchronous_commit = on;
 CREATE TABLE public.commits (setting text);
@@ -45,7 +46,7 @@ CREATE CONSTRAINT TRIGGER record_write AFTER UPDATE OR DELETE ON waybill.deliver
 			_, err = s.Ack(t.Context(), []store.Ack{{Message: taken[0].Claim(), Status: waybill.Succeeded}})
 			committed("an ack", "on", err)
 		}
-		claimIn(t, s, 1, orderedReceiver)
+		claimIn(t, s, 1, stored.RabbitMQOutbox)
 		committed("an ordered claim", "on", nil)
 		committed("a transaction with a claim", "on",
 			s.Transaction(t.Context(), "", func(_ context.Context, _ any, in store.Store) error {
@@ -59,7 +60,7 @@ func TestOrderOfCommitsInAnotherNamespace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		ctx, pool, reg := t.Context(), setup(t, 2).pool, waybill.NewRegistry("shop")
-		reg.Add(waybill.Receiver{Key: orderedReceiver, Event: "e",
+		reg.Add(waybill.Receiver{Key: stored.RabbitMQOutbox, Event: "e",
 			Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		s, err := New(pool, reg, Options{Namespace: "shop"})
 		if err == nil {
@@ -74,7 +75,7 @@ func TestOrderOfCommitsInAnotherNamespace(t *testing.T) {
 			_, second := s.Fire(ctx, early, event)
 			return errors.Join(first, second)
 		})
-		rows, claimErr := s.Claim(ctx, store.ClaimRequest{Relay: "r", Receivers: []string{orderedReceiver}, Limit: 2,
+		rows, claimErr := s.Claim(ctx, store.ClaimRequest{Relay: "r", Receivers: []string{stored.RabbitMQOutbox}, Limit: 2,
 			Lease: time.Minute})
 		if len(rows) != 2 || rows[0].DeliveryID > rows[1].DeliveryID {
 			t.Errorf("claimed %+v: %v", rows, errors.Join(err, claimErr))

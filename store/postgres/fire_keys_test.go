@@ -117,7 +117,7 @@ func TestFireAKeyThatIsSettledAtTheSameTime(t *testing.T) {
 					t.Error(err)
 				}
 			}}
-			_, err := s.operations.fire(t.Context(), racing, tx, []any{uniqueJob{{"k", ""}}})
+			_, err := s.operations.fire(t.Context(), racing, tx, []any{uniqueJob{{"k", ""}}}, &assumptions{})
 			return err
 		}); err != nil {
 			t.Error(err)

@@ -319,7 +319,7 @@ func TestFireSplitsManySmallEvents(t *testing.T) {
 	o := newOperations(nil, orders(), Options{PollOnly: true})
 	events := slices.Repeat([]any{orderPlaced{1}}, 100_000)
 	var written sizes
-	ids, err := o.fire(t.Context(), &written, nil, events)
+	ids, err := o.fire(t.Context(), &written, nil, events, &assumptions{})
 	if err != nil || len(ids) != len(events) {
 		t.Fatalf("got %d ids: %v", len(ids), err)
 	}

@@ -12,7 +12,7 @@ func TestMissedReadsNoWholeTable(t *testing.T) {
 	t.Parallel()
 	db := openForPlans(t)
 	statements := []string{
-		missed.SQLite.StepEnd, missed.SQLite.RoutesOfRange, missed.SQLite.RoutesOfIDs, missed.SQLite.WatchesBehind, missed.SQLite.Receivers,
+		missed.SQLite.Receivers,
 		missed.SQLite.Read, missed.SQLite.Delivered, missed.SQLite.Dismissed, missed.SQLite.Delete, missed.SQLite.RecordByID,
 	}
 	wholeTable := regexp.MustCompile(`SCAN waybill_(delivery|event|history|missed)\b`)
@@ -23,9 +23,6 @@ func TestMissedReadsNoWholeTable(t *testing.T) {
 		}
 		t.Run(fmt.Sprint(rows), func(t *testing.T) {
 			for _, statement := range statements {
-				if rows == 1 && statement == missed.SQLite.RoutesOfRange { // as for a prune, SQLite then reads no range of ids
-					continue
-				}
 				if plan := explain(t, db.pool, statement, nil); wholeTable.MatchString(plan) {
 					t.Errorf("%.200s\nreads a whole table:\n%s", statement, plan)
 				}

@@ -9,6 +9,8 @@
 //	delivery.last_error     StoppedError                           a worker's stop has interrupted its last run
 //	delivery.receiver       begins with PlaceholderPrefix          the row is a placeholder for a subscriber
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
+//	delivery.receiver       ends with "@" and a service            see OfService
+//	event.dedupe_key        "waybill:", a key, "@" and a service   see DedupeKeyOf
 //	event.dedupe_key        "asynq:" and 44 digits                 a TaskLabel, which finds a task or a ResumeRequest
 //	event.dedupe_key        the same, beginning with 9999          an OrderedLabel, which finds a task too
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
@@ -25,6 +27,7 @@
 //	incoming.retry_at       not before due_at, without an error    the row is waiting, and hasn't failed
 //	pause.lane              a CommandKind                          a schedule is paused, or is to run now
 //	process.digest          see heartbeat.Digest                   the declarations of a process
+//	subscription.receiver   DeclarationsRow                        its revision is that of table declaration
 //
 // The package imports no other package of Waybill, because the root package needs it.
 package stored

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -42,7 +43,7 @@ func (e *Executor) refused(taken waybill.Taken, took time.Duration) {
 	}
 	log := e.log.With("delivery_id", taken.Message.DeliveryID, "receiver", taken.Row.Receiver)
 	switch {
-	case taken.Refusal == waybill.RefusedHere && e.registry.Receiver(taken.Row.Receiver) == nil:
+	case taken.Refusal == waybill.RefusedHere && !e.mayRun(taken.Row.Receiver):
 		delay := e.undeclaredDelay(taken.Row.Receiver)
 		e.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, delay)
 		if e.reports.Undeclared(taken.Row.Receiver) {
@@ -60,6 +61,12 @@ func (e *Executor) refused(taken waybill.Taken, took time.Duration) {
 			"claimed_by", stored.CleanText(taken.Message.ClaimedBy), "claimed_at", taken.Message.ClaimedAt)
 		e.reportOtherStore(taken)
 	}
+}
+
+// mayRun is false for a receiver that isn't declared, and for one whose name belongs to another service.
+func (e *Executor) mayRun(key string) bool {
+	receiver := e.registry.Receiver(key)
+	return receiver != nil && owners.Of(e.store.Tables()).MayRun(e.registry, receiver)
 }
 
 // levelOfRefusal keeps released tasks out of the usual log, because each Defer releases all queued tasks of its key or type.

@@ -38,11 +38,13 @@ type Table struct{ db sqldb.Tables }
 // TableOf returns the Table of a store. Inside a transaction it works in that transaction.
 func TableOf(st store.Store) Table { return Table{st.Tables()} }
 
-// statements are the texts for one database. The two that write have a parameter for each column but the time.
+// statements are the texts for one database. Those that write have a parameter for each column but the time.
 type statements struct {
 	ofKind string // returns the rows of @kind, by name
+	all    string // returns the kind too, and sorts by name
 	add    string // leaves an existing row as it is
 	set    string // replaces it
+	update string // is set, but only while the row has the @service and the @old value
 }
 
 var feature = sqldb.NewFeature("declarations", &postgres, &mysql, &sqlite)
@@ -63,16 +65,40 @@ func (t Table) Read(ctx context.Context, kinds []Kind, others ...sqldb.Statement
 	return slices.Concat(found...), nil
 }
 
+// ReadAll returns the statement that reads the facts of all kinds.
+func ReadAll(db sqldb.Tables, into *[]Fact) sqldb.Statement {
+	read := func(r scan.Row, f *Fact) error {
+		return r.Scan((*string)(&f.Kind), &f.Name, &f.Service, &f.Value, scan.Time(&f.Since))
+	}
+	return sqldb.Query(into, read, feature.SQL(db).all)
+}
+
 // Add writes a fact unless its kind and name already have one. Read tells you whose is stored.
-func (t Table) Add(ctx context.Context, f Fact) error { return t.write(ctx, feature.SQL(t.db).add, f) }
+func (t Table) Add(ctx context.Context, f Fact) error { return t.write(ctx, f, f.Add(t.db)) }
 
 // Set writes a fact in place of any other with its kind and name.
-func (t Table) Set(ctx context.Context, f Fact) error { return t.write(ctx, feature.SQL(t.db).set, f) }
+func (t Table) Set(ctx context.Context, f Fact) error { return t.write(ctx, f, f.Set(t.db)) }
 
-func (t Table) write(ctx context.Context, text string, f Fact) error {
-	args := named.Args{"kind": string(f.Kind), "name": f.Name, "service": f.Service, "value": f.Value}
-	if err := t.db.Write(ctx, sqldb.Exec(text, args)); err != nil {
+func (t Table) write(ctx context.Context, f Fact, write sqldb.Statement) error {
+	if err := t.db.Write(ctx, write); err != nil {
 		return fmt.Errorf("record the %s of %q: %w", f.Kind, f.Name, err)
 	}
 	return nil
+}
+
+// Add returns the statement of Table.Add.
+func (f Fact) Add(db sqldb.Tables) sqldb.Statement { return sqldb.Exec(feature.SQL(db).add, f.args()) }
+
+// Set returns the statement of Table.Set.
+func (f Fact) Set(db sqldb.Tables) sqldb.Statement { return sqldb.Exec(feature.SQL(db).set, f.args()) }
+
+// Update returns a statement that gives the fact a new value, unless it has changed since it was read.
+func (f Fact) Update(db sqldb.Tables, value string) sqldb.Statement {
+	old := named.Args{"old": f.Value}
+	f.Value = value
+	return sqldb.Exec(feature.SQL(db).update, f.args(), old)
+}
+
+func (f Fact) args() named.Args {
+	return named.Args{"kind": string(f.Kind), "name": f.Name, "service": f.Service, "value": f.Value}
 }

@@ -7,6 +7,10 @@ VALUES (@kind::text, @name::text, @service::text, @value::text, now())
 
 var postgres = statements{
 	ofKind: `SELECT name, service, value, declared_at FROM waybill.declaration WHERE kind = @kind::text ORDER BY name COLLATE "C"`,
+	all:    `SELECT kind, name, service, value, declared_at FROM waybill.declaration ORDER BY name COLLATE "C"`,
 	add:    postgresInsert + `NOTHING`,
 	set:    postgresInsert + `UPDATE SET service = excluded.service, value = excluded.value, declared_at = excluded.declared_at`,
+	update: `
+UPDATE waybill.declaration SET value = @value::text, declared_at = now()
+ WHERE kind = @kind::text AND name = @name::text AND service = @service::text AND value = @old::text`,
 }

@@ -95,7 +95,7 @@ func TestDueAtWithOrderAndLatest(t *testing.T) {
 	}
 	onEachStore(t, func(b *testBundle) {
 		stop := b.serve(b.store, bridge.Options{Poll: 20 * time.Millisecond})
-		poll.Until(b, "the subscriptions", func() bool { return b.db.Count("subscription") == 2 })
+		poll.Until(b, "the subscriptions", func() bool { return b.db.Count("subscription WHERE NOT ended") == 2 })
 		stop()
 		b.insertDue("a1", friday.Format(time.RFC3339Nano))
 		b.insert("a2", "b1")

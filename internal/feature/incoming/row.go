@@ -16,9 +16,9 @@ type Request struct {
 
 // RawBatch has rows in the order in which they must be fired.
 type RawBatch struct {
-	Rows          []RawRow
-	Full          bool                        // it has reached the limit of rows or bytes
-	Subscriptions []subscription.Subscription // without their Placeholders
+	Rows        []RawRow
+	Full        bool // it has reached the limit of rows or bytes
+	Subscribers *subscription.Subscribers
 }
 
 // MaxSize limits the values of one row, in bytes. Firing needs up to eight times as much memory.

@@ -2,8 +2,6 @@ package missed
 
 import (
 	"time"
-
-	"github.com/waybill-go/waybill/internal/base/stored"
 )
 
 // Kind says what is wrong with an event. The values are stored, and are also the kinds of the problems.
@@ -19,35 +17,13 @@ const (
 	Expected  Kind = "expected"  // the same, and its name needs no receiver; one row for a name, and no problem
 )
 
-// MaxUnconfirmed is the number of a receiver's misses after which prunes record no more, until its relay runs again.
+// MaxUnconfirmed is the number of a receiver's misses after which prunes have recorded no more.
 const MaxUnconfirmed = 1000
 
-// Watch says how far events are checked for one name or pattern of a receiver.
+// Watch has the names of a receiver at the time when its misses were recorded.
 type Watch struct {
-	Receiver string   `json:"receiver"`
-	Kind     Kind     `json:"kind"`
-	Event    string   `json:"event"`
-	Names    []string `json:"names"` // the receiver's current and former ones
-	Checked  int64    `json:"-"`     // the events up to this id
-}
-
-// Matches reports whether the watch is for events with a name.
-func (w Watch) Matches(event string) bool { return w.Event == event || stored.Matches(w.Event, event) }
-
-// Firing describes the end of the table of events.
-type Firing struct {
-	Newest int64    // the last id that was drawn, or 0
-	Open   []string // transactions that have drawn an id; they were read after Newest
-}
-
-// Prepared is in Firing.Open for a transaction of a two-phase commit. It can have had any name before.
-const Prepared = "prepared"
-
-// Check selects the events with ids above After, up to Until.
-type Check struct {
-	Watches      []Watch
-	After, Until int64
-	Only         func(event string) bool // optional: limits the watches to some names of events
+	Receiver string
+	Names    []string // the current and former ones
 }
 
 // Dismissal selects misses of a receiver.

@@ -1,22 +1,7 @@
 package missed
 
-import (
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
-)
-
 const (
-	sqliteNewestEvent = `SELECT COALESCE((SELECT seq FROM sqlite_sequence WHERE name = /*name*/'waybill_event'), 0)`
-	sqliteWatches     = `SELECT receiver, kind, event, names, checked_id FROM waybill_watch`
-
-	sqliteGivenWatches = `(receiver, kind, event) IN (
-       SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event')
-         FROM json_each(@watches))`
-
-	// These two have events that are not suppressed. LIMIT 1 keeps the search by id after an ANALYZE of a small table.
-	sqliteEventsOfRange = `(
-       SELECT id, name, recorded_at FROM waybill_event
-        WHERE id > @after AND id <= @until AND suppressed IS NULL)`
+	// This has the events that are not suppressed. LIMIT 1 keeps the search by id after an ANALYZE of a small table.
 	sqliteGivenEvents = `(
        SELECT value AS id, (SELECT name FROM waybill_event WHERE id = value LIMIT 1) AS name,
               (SELECT recorded_at FROM waybill_event WHERE id = value LIMIT 1) AS recorded_at
@@ -43,60 +28,9 @@ func sqliteOpenMisses(kind string) string {
  WHERE receiver = @receiver AND kind = ` + kind + ` AND confirmed AND (kind = 'unordered' OR NOT ` + sqliteDelivered + `)`
 }
 
-// sqliteRoutes returns a row for each receiver and not for each delivery, because there can be 200 of those for
-// an event. events has the events, and condition compares an id with theirs.
-func sqliteRoutes(events, condition string) string {
-	return `
-SELECT id, name, recorded_at, false, '' FROM ` + events + `
- UNION ALL
-SELECT 0, receiver, NULL, keyless, json_group_array(event_id)
-  FROM (SELECT event_id, receiver, target = '' AS keyless FROM ` + sqliteDeliveryByEvent + ` WHERE event_id ` + condition + `
-         UNION ALL
-        SELECT event_id, receiver, target = '' FROM ` + sqliteHistoryByEvent + ` WHERE event_id ` + condition + `)
- GROUP BY receiver, keyless`
-}
-
 // SQLite has the statements for SQLite.
 var SQLite = Statements{
-	lists: asJSON{},
-	// There is one writer at a time, so no open transaction has an older id.
-	firing: func(newest *[]int64, _ *[]string) []sqldb.Statement {
-		return []sqldb.Statement{sqldb.Query(newest, scan.One, sqliteNewestEvent)}
-	},
-	moveHorizon: (*horizon).lookAtTransactions,
-
-	Watches: sqliteWatches,
-	AddWatches: `
-INSERT INTO waybill_watch (receiver, kind, event, names, checked_id)
-SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event'),
-       json_extract(value, '$.names'), @checked
-  FROM json_each(@watches) WHERE true
-    ON CONFLICT (receiver, kind, event) DO UPDATE SET names = excluded.names`,
-	RemoveWatches: `DELETE FROM waybill_watch WHERE ` + sqliteGivenWatches,
-	Advance: `
-UPDATE waybill_watch SET checked_id = @to WHERE checked_id = @from AND ` + sqliteGivenWatches + ` RETURNING true`,
-	Poll: sqliteNewestEvent,
-
-	StepEnd: `
-SELECT min(until,
-       COALESCE((SELECT event_id FROM ` + sqliteDeliveryByEvent + ` WHERE event_id > @after AND event_id <= until
-                  ORDER BY event_id LIMIT 1 OFFSET @rows), until),
-       COALESCE((SELECT event_id FROM ` + sqliteHistoryByEvent + ` WHERE event_id > @after AND event_id <= until
-                  ORDER BY event_id LIMIT 1 OFFSET @rows), until))
-  FROM (SELECT min(@until, COALESCE(first + @events - 1, @until)) AS until
-          FROM (SELECT min(id) AS first FROM waybill_event WHERE id > @after))`,
-	RoutesOfRange: sqliteRoutes(sqliteEventsOfRange, `BETWEEN @after + 1 AND @until`),
-	// It leaves out an event that is being deleted, because each batch of the prune would read its whole history.
-	RoutesOfIDs: sqliteRoutes(sqliteGivenEvents, `IN (SELECT id FROM `+sqliteGivenEvents+`)`),
-	WatchesBehind: sqliteWatches + ` AS w
- WHERE checked_id < @event AND (
-       SELECT count(*) FROM waybill_missed INDEXED BY waybill_missed_unconfirmed
-        WHERE receiver = w.receiver AND NOT confirmed) < @unconfirmed`,
-	Record: `
-INSERT OR IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
-SELECT json_extract(value, '$.receiver'), json_extract(value, '$.kind'), json_extract(value, '$.event_id'),
-       json_extract(value, '$.event'), json_extract(value, '$.recorded_at'), @confirmed
-  FROM json_each(@misses)`,
+	Watches: `SELECT receiver, names FROM waybill_watch`,
 	RecordByID: `
 INSERT OR IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
 SELECT '', @kind, id, name, recorded_at, true FROM ` + sqliteGivenEvents + `

@@ -82,7 +82,7 @@ func (r *Runner) Once(ctx context.Context) {
 		running.Go(func() {
 			e := newEntry(r.store, r.log, declared)
 			e.slots = r.working
-			if _, err := e.fire(ctx); err != nil && ctx.Err() == nil {
+			if _, err := e.fireIfOwn(ctx); err != nil && ctx.Err() == nil {
 				e.logFailure(err)
 			}
 		})
@@ -95,7 +95,7 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 	e.logWarnings()
 	e.slots = r.working
 	for failures := 0; ctx.Err() == nil; {
-		again, err := e.fire(ctx)
+		again, err := e.fireIfOwn(ctx)
 		if ctx.Err() != nil {
 			return
 		}
@@ -116,9 +116,27 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 		}
 		failures = 0
 		e.slots = r.working
-		e.recallFired(ctx)
+		if !isOthers(r.store, e.Name) {
+			e.recallFired(ctx)
+		}
 		e.sleepUntil(ctx, again)
 	}
+}
+
+// fireIfOwn is fire, unless the name belongs to another service.
+func (e *entry) fireIfOwn(ctx context.Context) (again time.Time, err error) {
+	var own bool
+	err = e.inSlot(ctx, func(ctx context.Context) (err error) {
+		own, err = isOwn(ctx, e.store, e.log, e.Name)
+		return err
+	})
+	switch {
+	case err != nil:
+		return time.Time{}, err
+	case !own:
+		return time.Now().Add(askAgain), nil
+	}
+	return e.fire(ctx)
 }
 
 // logWarnings is for schedules in Go code, because a registry has no log.
@@ -162,7 +180,9 @@ func (r *Runner) State() (specs, errors map[string]string) {
 	}
 	specs = map[string]string{}
 	for _, declared := range all {
-		specs[declared.Name] = declared.Spec
+		if !isOthers(r.store, declared.Name) {
+			specs[declared.Name] = declared.Spec
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -55,6 +56,7 @@ type Batch struct {
 	rules         flow.Rules
 	limit         int
 	subscriptions []Row // the active ones of the receiver's names
+	records       *owners.Records
 
 	planned []owedPlaceholder
 	rows    []Delivery // their deliveries
@@ -117,13 +119,16 @@ func (b *Batch) Read(ctx context.Context, tables Reader, timeout time.Duration) 
 
 // next returns the new placeholders by id and then the late ones, and their events by id.
 func (b *Batch) next(ctx context.Context, tables Reader) ([]owedPlaceholder, map[int64]*waybill.Event, error) {
-	all, subscriptions, err := b.readNext(ctx, tables.Tables())
+	all, known, err := b.readNext(ctx, tables.Tables())
 	if err != nil || len(all) == 0 {
 		return nil, nil, err
 	}
-	b.subscriptions = slices.DeleteFunc(subscriptions, func(s Row) bool {
-		return s.ended || !slices.Contains(b.replay.Keys, s.receiver)
-	})
+	b.subscriptions = slices.DeleteFunc(known.active, func(s Row) bool { return !slices.Contains(b.replay.Keys, s.receiver) })
+	b.records = known.Records
+	isOthers := func(name string) bool { return b.records.IsOthers(name, b.db.(Store).Info().Registry.Service()) }
+	if slices.ContainsFunc(b.replay.Keys, isOthers) { // it has just been handed over
+		return nil, nil, nil
+	}
 	b.more = len(all) >= b.limit
 	slices.SortFunc(all, func(x, y owedPlaceholder) int { return cmp.Compare(x.id, y.id) })
 	fresh := slices.DeleteFunc(slices.Clone(all), func(n owedPlaceholder) bool { return n.late })
@@ -149,17 +154,17 @@ func (b *Batch) next(ctx context.Context, tables Reader) ([]owedPlaceholder, map
 }
 
 // readNext reads the subscriptions last. It makes its transaction the only one that plans for the receiver.
-func (b *Batch) readNext(ctx context.Context, db sqldb.Tables) (placeholders []owedPlaceholder, rows []Row, err error) {
+func (b *Batch) readNext(ctx context.Context, db sqldb.Tables) (placeholders []owedPlaceholder, _ *Subscribers, err error) {
 	sql := feature.SQL(db)
 	receivers := stored.PlaceholderReceivers(b.replay.Keys)
 	next, args := sql.next(db, receivers)
-	locked, err := sql.lock(b.replay.Keys)(ctx, db,
-		sqldb.Query(&placeholders, scanOwed, next, args, named.Args{"receivers": receivers, "limit": b.limit}),
-		sqldb.Query(&rows, ScanRow, sql.all))
+	var known Reading
+	read := sqldb.Query(&placeholders, scanOwed, next, args, named.Args{"receivers": receivers, "limit": b.limit})
+	locked, err := sql.lock(b.replay.Keys)(ctx, db, append([]sqldb.Statement{read}, known.Statements(db)...)...)
 	if err == nil && !locked {
 		err = ErrBusy
 	}
-	return placeholders, rows, err
+	return placeholders, known.Result(), err
 }
 
 // plan returns the deliveries of an event, or a failure with an error.

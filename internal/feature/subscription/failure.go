@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
@@ -44,21 +45,32 @@ func (b *Batch) fail(p owedPlaceholder, err error, patience time.Duration) faile
 }
 
 // undeclared decides about an event that this release does not declare. The placeholder waits while another release
-// confirms the event in the subscription. A minute later it is kept only for a rollback. After lackedFor, the result
+// confirms the event in the subscription. A minute later it is kept only for a rollback. After owners.LackedFor, the result
 // has no error, and so the placeholder is dropped.
 func (b *Batch) undeclared(p owedPlaceholder, event *waybill.Event) (failure failedPlaceholder) {
 	err := b.replay.Receiver.Accepts(event)
+	type source struct {
+		events   map[string]time.Time
+		patience time.Duration // a record only lacks an event once no running process declares it, so it needs none
+	}
+	var sources []source
 	for _, s := range b.subscriptions {
+		sources = append(sources, source{s.events, shortPatience})
+	}
+	if recorded := b.records.Receiver(b.replay.Receiver.Key); recorded != nil && sources == nil {
+		sources = append(sources, source{recorded.Events, 0})
+	}
+	for _, s := range sources {
 		for name, lackedSince := range s.events {
 			switch lacked := p.now.Sub(lackedSince); {
-			case !stored.Includes([]string{name}, event.Name):
-			case lackedSince.IsZero() || lacked < shortPatience:
+			case !stored.Includes([]string{name}, event.Name), s.patience == 0 && !lackedSince.IsZero() && lacked >= owners.LackedFor:
+			case lackedSince.IsZero() || lacked < s.patience:
 				failure = b.fail(p, err, longPatience)
 				failure.wait = min(failure.wait, shortPatience/4) // so that it is unwanted before the status reports it
 				failure.foreign = true
 				return failure
 			default:
-				wait := max(lackedFor-lacked, time.Hour)
+				wait := max(owners.LackedFor-lacked, time.Hour)
 				failure = failedPlaceholder{owedPlaceholder: p, err: err, wait: wait, unwanted: true}
 			}
 		}

@@ -155,13 +155,13 @@ func TestOnlyAnOperatorEndsASubscription(t *testing.T) {
 		b.fire("planned")
 		b.plan(crm)
 		b.db.Advance(time.Hour)
-		b.fire("dropped1")
 		b.start(b.crm(func(r *waybill.Receiver) { r.Subscribe = false }))
+		b.fire("dropped1")
 		b.fire("dropped2")
 		got := b.subscriptions()[0]
 		b.equal("subscription", []any{got.ServedAt, got.Unplanned}, []any{served, int64(2)})
 
-		found, dropped, err := subscription.TableOf(b.api).End(ctx, "crm")
+		found, dropped, err := subscription.TableOf(b.api).End(ctx, "crm", false)
 		b.equal("end", []any{found, dropped, err}, []any{true, int64(2), nil})
 		must(0, subscription.TableOf(b.api).AfterEnd(ctx))(b.T)
 		b.equal("active for the running relay", must(subscription.TableOf(crm).Subscribe(ctx, "crm", false))(b.T), false)

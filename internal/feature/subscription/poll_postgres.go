@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -14,6 +16,9 @@ import (
 
 func pollPostgres(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
 	position := sqldb.Remembered[position](db)
+	if revision := owners.Of(db).Records().Revision; position.revision.Swap(revision) != revision {
+		position.forget() // a hand-over moves old rows
+	}
 	each := func(r scan.Row) error {
 		var poll polled
 		var names []byte
@@ -39,6 +44,8 @@ func nextPostgres(db sqldb.Tables, _ []string) (string, named.Args) {
 // incoming, but needs no margin, because a transaction has written its event before it draws the id of a placeholder.
 // The zero value begins at the start. It is safe for concurrent use.
 type position struct {
+	revision atomic.Int64 // of the records at the last poll
+
 	mu         sync.Mutex
 	from       int64
 	drawn      int64  // at the last poll

@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
@@ -27,7 +28,7 @@ type Row struct {
 	ended           bool
 }
 
-// ScanRow reads a row of SelectRows.
+// ScanRow reads a row of the table.
 func ScanRow(r scan.Row, s *Row) error {
 	var events []byte
 	err := r.Scan(&s.receiver, &s.revision, &s.lane, &events, scan.Time(&s.since), scan.Time(&s.servedAt), &s.ended)
@@ -35,6 +36,9 @@ func ScanRow(r scan.Row, s *Row) error {
 	s.names = slices.Sorted(maps.Keys(s.events))
 	return err
 }
+
+// isActive is also false for a row without events, which only keeps 0.14.0 from deleting a receiver's placeholders.
+func (s *Row) isActive() bool { return !s.ended && len(s.names) > 0 }
 
 func (s *Row) includes(event string) bool { return stored.Includes(s.names, event) }
 
@@ -47,10 +51,6 @@ func (s *Row) lacksEventOf(receiver *waybill.Receiver) bool {
 // servedEvery is how often a row is written without a change. Each Fire reads the old versions of all rows.
 const servedEvery = time.Hour
 
-// lackedFor is how long a subscription keeps an event that a running release does not declare. During a deploy or
-// after a rollback, that release alternates with one that needs the event.
-const lackedFor = 24 * time.Hour
-
 // servedBy returns the row after a relay has confirmed it with its own declaration.
 func (s Row) servedBy(receiver *waybill.Receiver, now time.Time) Row {
 	served := s
@@ -61,7 +61,7 @@ func (s Row) servedBy(receiver *waybill.Receiver, now time.Time) Row {
 		if lackedSince.IsZero() {
 			lackedSince = now
 		}
-		if now.Sub(lackedSince) < lackedFor {
+		if now.Sub(lackedSince) < owners.LackedFor {
 			served.events[name] = lackedSince
 		}
 	}
@@ -88,9 +88,9 @@ func ownRows(all []Row, keys []string, now time.Time, starting bool) (own []Row)
 		}
 		if s.receiver == fresh.receiver {
 			fresh.revision = s.revision
-			isActive = !s.ended
+			isActive = s.isActive()
 		}
-		if s.ended {
+		if !s.isActive() {
 			hasEnded = true
 		} else {
 			own = append(own, s)

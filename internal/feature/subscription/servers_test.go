@@ -53,7 +53,7 @@ func TestPlaceholdersOfOpenTransactionsEndWithTheSubscription(t *testing.T) {
 		b.start(b.crm(func(r *waybill.Receiver) { r.Key = "control" }))
 		in, tx := b.db.Begin(b.api)
 		must(in.FireAll(t.Context(), raw("job", "1")))(t)
-		_, _, err := operator.End(ctx, "crm")
+		_, _, err := operator.End(ctx, "crm", false)
 		must(0, errors.Join(err, operator.AfterEnd(ctx)))(t)
 		must(in.FireAll(t.Context(), raw("job", "2")))(t)
 		must(0, tx.Commit())(t)

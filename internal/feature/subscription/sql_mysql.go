@@ -3,7 +3,6 @@ package subscription
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -11,12 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 )
 
-// KnownInMySQLFor is how long Fire uses the subscriptions that it has read: see store/mysql/fire_subscribers.go.
-const KnownInMySQLFor = 100 * time.Millisecond
-
 var mysql = statements{
-	knownFor: KnownInMySQLFor,
-
 	all: `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
 	// The INSERT locks an existing row for writing. INSERT IGNORE would share it, and two relays would deadlock.
 	write: `
@@ -49,6 +43,8 @@ SELECT n, since, COALESCE((SELECT last_error FROM waybill_delivery WHERE id = bl
 		mysqlUpdate + `available_at = ` + stored.MicrosOwnKey + mysqlLocked),
 
 	poll: pollMySQL,
+	anyPlaceholder: `
+SELECT id FROM ` + mysqlDueIndex + ` WHERE status = 'pending' AND receiver IN (@unplanned) AND ` + mysqlUnindexed + ` LIMIT 1`,
 	lock: lockMySQL,
 	next: nextMySQL,
 	postponePlaceholder: mysqlUpdate + `attempts = attempts + 1, starts = starts + 1, last_error = @error,

@@ -48,6 +48,9 @@ UPDATE waybill.delivery SET available_at = ` + stored.PostgresOwnKey + `
           FOR UPDATE SKIP LOCKED))`),
 
 	poll: pollPostgres,
+	anyPlaceholder: `
+SELECT max((SELECT id FROM waybill.delivery WHERE receiver = r.name AND status = 'pending' ORDER BY available_at, id LIMIT 1))
+  FROM unnest(@unplanned::text[]) AS r (name)`,
 	lock: func(keys []string) sqldb.Lock { return sqldb.AdvisoryLock(postgresLock, named.Args{"keys": keys}) },
 	next: nextPostgres,
 	postponePlaceholder: `

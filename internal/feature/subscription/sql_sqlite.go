@@ -40,6 +40,8 @@ UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.MicrosOwnKey + `
    AND attempts > 0 AND available_at < ` + stored.MicrosOwnKey),
 
 	poll: pollSQLite,
+	anyPlaceholder: `
+SELECT id FROM ` + sqliteDueIndex + ` WHERE receiver IN (SELECT value FROM json_each(@unplanned)) AND status = 'pending' LIMIT 1`,
 	lock: func([]string) sqldb.Lock { return sqldb.FileLock },
 	next: func(sqldb.Tables, []string) (string, named.Args) { return sqliteNext, nil },
 	postponePlaceholder: `

@@ -1,12 +1,13 @@
-// Package subscription serves the receivers with waybill.Options.Subscribe, alongside the relay of their lane. It
-// confirms their subscriptions, and plans their events: it replaces placeholders by deliveries.
-// stored.PlaceholderPrefix describes the row of a placeholder.
+// Package subscription gives receivers the events of programs that don't declare them: those of their own service, and
+// with waybill.Options.Subscribe those of all services. Alongside the relay of a lane, it confirms the subscriptions,
+// and plans such events: it replaces placeholders by deliveries. stored.PlaceholderPrefix describes the row of a
+// placeholder, and package owners the record that tells Fire about a receiver without a subscription.
 //
-// Subscribe must change only who may fire. Six rules ensure that.
+// It must make no other difference who fires. Six rules ensure that.
 //
-//  1. Fire computes the deliveries of the receivers that its program declares. Other subscribers get a placeholder.
-//     While an ordered receiver has a subscription, Fire stores its deliveries as placeholders too, so that all wait in
-//     one line. See Subscribers.
+//  1. Fire computes the deliveries of the receivers that its program declares. Others get a placeholder. Fire stores an
+//     ordered receiver's deliveries as placeholders too, so that all wait in one line: always if it has a subscription,
+//     and otherwise only while an earlier event is waiting there. See Subscribers.
 //  2. For an incoming row or the event after a batch, every subscriber gets a placeholder, and none of its functions is
 //     called. Only the dedupe key makes the event a duplicate. A unique key that is in use drops one delivery.
 //  3. While an incoming row waits for a lock, later rows for its subscribers wait too, unless those are known to have
@@ -26,11 +27,14 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -97,17 +101,6 @@ func (p *Planner) HasSubscribers() bool {
 	return false
 }
 
-// Subscribers returns the names and patterns of events for each receiver with Subscribe.
-func (p *Planner) Subscribers() map[string][]string {
-	events := map[string][]string{}
-	for key, s := range p.subscribers {
-		if receiver := p.store.Info().Registry.Receiver(key); s.subscribes {
-			events[key] = append([]string{receiver.Event}, receiver.Events...)
-		}
-	}
-	return events
-}
-
 // Subscribe writes the subscriptions, so that a relay has them before it reports its start. After a failure,
 // Run and Once try again and log the error.
 func (p *Planner) Subscribe(ctx context.Context) {
@@ -118,13 +111,19 @@ func (p *Planner) Subscribe(ctx context.Context) {
 	}
 }
 
-// Notice takes the subscribers for which a poll has found placeholders. It does not block.
-func (p *Planner) Notice(keys []string) {
-	for _, key := range keys {
-		if s := p.subscribers[key]; s != nil {
+// Notice takes what a poll has found. It does not block.
+func (p *Planner) Notice(work Work) {
+	for key, s := range p.subscribers {
+		if work.IsIncomplete || slices.Contains(work.Receivers, key) {
 			s.notified.Send()
 		}
 	}
+}
+
+// runs is false for a name that belongs to another service, and until the store knows which those are.
+func (p *Planner) runs(s *subscriber) bool {
+	reg := p.store.Info().Registry
+	return owners.Of(p.table.db).MayRun(reg, reg.Receiver(s.key))
 }
 
 // Run plans after each Notice, until ctx ends.
@@ -138,8 +137,18 @@ func (p *Planner) Run(ctx context.Context) {
 
 // Once plans the placeholders that are due. It only logs failures, because deliveries must continue.
 func (p *Planner) Once(ctx context.Context) {
-	for _, s := range p.subscribers {
-		p.serve(ctx, s) // it logs a failure
+	var names, found []string
+	for key := range p.subscribers {
+		names = append(names, stored.PlaceholderReceivers(p.store.Info().Registry.Keys(key))...)
+	}
+	if names == nil {
+		return
+	}
+	err := p.table.db.Read(ctx, feature.SQL(p.table.db).poll(p.table.db, p.store.Info().Registry, names, &found))
+	for key, s := range p.subscribers {
+		if s.subscribes || err != nil || slices.Contains(found, key) {
+			p.serve(ctx, s) // it logs a failure
+		}
 	}
 }
 
@@ -179,12 +188,16 @@ func (p *Planner) follow(ctx context.Context, s *subscriber) {
 // awaitNotice keeps confirming the subscription. It returns early if that fails, so that serve reports the error.
 func (p *Planner) awaitNotice(ctx context.Context, s *subscriber) {
 	for p.confirm(ctx, s) == nil {
+		wait := confirmEvery
+		if s.subscribes && s.confirmed.IsZero() { // it is waiting for its name
+			wait = time.Second
+		}
 		select {
 		case <-s.notified:
 			return
 		case <-ctx.Done():
 			return
-		case <-time.After(confirmEvery):
+		case <-time.After(wait):
 		}
 	}
 }
@@ -192,7 +205,7 @@ func (p *Planner) awaitNotice(ctx context.Context, s *subscriber) {
 // serve plans until no placeholder is due, or the next one has to wait. It returns the last batch. It logs a failure
 // and returns false.
 func (p *Planner) serve(ctx context.Context, s *subscriber) (last Planned, ok bool) {
-	for {
+	for p.runs(s) {
 		err := p.confirm(ctx, s)
 		if err == nil {
 			last, err = p.plan(ctx, s)
@@ -204,12 +217,13 @@ func (p *Planner) serve(ctx context.Context, s *subscriber) (last Planned, ok bo
 			return last, err == nil
 		}
 	}
+	return Planned{}, true
 }
 
 // confirm writes a subscription at the start, and then checks it at each confirmEvery.
 func (p *Planner) confirm(ctx context.Context, s *subscriber) error {
 	starting := s.confirmed.IsZero()
-	if !s.subscribes || (!starting && time.Since(s.confirmed) < confirmEvery) {
+	if !s.subscribes || !p.runs(s) || (!starting && time.Since(s.confirmed) < confirmEvery) {
 		return nil
 	}
 	active, err := p.table.Subscribe(ctx, s.key, starting)

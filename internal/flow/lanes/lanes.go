@@ -35,6 +35,9 @@ type Claimed struct {
 	queuedExpired, anyExpired bool
 }
 
+// Receiver returns whose rows they are.
+func (c Claimed) Receiver() string { return c.receiver }
+
 func ScanClaimed(r scan.Row, c *Claimed) error {
 	return r.Scan(&c.receiver, scan.Time(&c.enqueuedAt), scan.Time(&c.takenAt), &c.queued, scan.Time(&c.firstQueued),
 		&c.queuedExpired, &c.anyExpired)

@@ -43,7 +43,7 @@ func For(receivers ...string) Nouns {
 	for _, key := range receivers {
 		if stored.AsynqQueue(key) != "" {
 			queues++
-		} else if key == stored.RabbitMQOutbox {
+		} else if stored.IsRabbitMQOutbox(key) {
 			brokers++
 		}
 	}

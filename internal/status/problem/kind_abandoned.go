@@ -23,7 +23,7 @@ var abandonedKind = definition{
 // abandoned finds subscriptions that an operator has probably forgotten. Their events are never deleted.
 func abandoned(s *read.State) (found []Finding) {
 	for _, one := range s.Subscriptions {
-		if s.Age(one.ServedAt) < read.RecentTime {
+		if one.Service != "" || s.Age(one.ServedAt) < read.RecentTime {
 			continue
 		}
 		found = append(found, Finding{
@@ -38,4 +38,8 @@ func abandoned(s *read.State) (found []Finding) {
 // tryUnsubscribe says how many events the end of a subscription would drop.
 func tryUnsubscribe(receiver string) string {
 	return "bridge unsubscribe --dry-run" + command.LastArgument(receiver)
+}
+
+func unsubscribe(receiver string) string {
+	return "bridge unsubscribe" + command.LastArgument(receiver)
 }

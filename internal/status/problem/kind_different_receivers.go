@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
@@ -17,10 +16,8 @@ const DifferentReceivers Kind = "different_receivers"
 
 var differentReceiversKind = definition{
 	Kind: DifferentReceivers,
-	Meaning: "Some workers don't declare a receiver and are delaying its deliveries, or a process is firing events " +
-		"without declaring a receiver that has targets. Waybill allows 10 minutes for a deployment before it " +
-		"reports this.",
-	Reporters: []reporter{firedElsewhere},
+	Meaning: "Some workers don't declare a receiver and are delaying its deliveries. Waybill allows 10 minutes for a " +
+		"deployment before it reports this.",
 	Remedy: always("Give each service its own lane, and run the same release on all of a lane's workers. "+
 		"To list the processes:", command.Processes),
 }
@@ -78,40 +75,6 @@ func sharedLanes(s *read.State, open []*read.Receiver) (found []Finding) {
 				r.Name, s.ListLanes(r.Lane), wait),
 			Details: []string{
 				"A delivery is delayed by 5 seconds each time it goes to " + phrase.List(read.SortedSet(workers)) + ".",
-			},
-		}))
-	}
-	return found
-}
-
-// firedElsewhere finds receivers with targets whose events a process fires without declaring them. Relays record no
-// miss for those, because an event may have no targets.
-func firedElsewhere(s *read.State) (found []Finding) {
-	for _, r := range s.Receivers {
-		var wanted, events, processes []string
-		for _, relay := range s.RelaysOf(r.Key) {
-			wanted = append(wanted, relay.Queue.Unchecked[r.Key]...)
-		}
-		if len(wanted) == 0 || r.Subscribed || s.Renames[r.Key] != "" {
-			continue
-		}
-		isFormer := func(key string) bool { return s.Renames[key] == r.Key }
-		for _, p := range lacking(s, r) {
-			missed := read.Where(s.Reports[p.ID].Fired, func(event string) bool { return stored.Includes(wanted, event) })
-			if len(missed) > 0 && !slices.ContainsFunc(p.Receivers, isFormer) {
-				events, processes = append(events, missed...), append(processes, phrase.ProcessName(p.ID))
-			}
-		}
-		if len(events) == 0 {
-			continue
-		}
-		found = append(found, about(r, Finding{
-			Kind: DifferentReceivers,
-			What: fmt.Sprintf("%s isn't getting the %s events fired by %s, where it isn't declared",
-				r.Name, phrase.List(read.SortedSet(events)), phrase.List(read.SortedSet(processes))),
-			Remedy: Remedy{
-				Advice:  "Declare the receiver there or set Subscribe, then replay the missed events. To list the processes:",
-				Command: command.Processes,
 			},
 		}))
 	}

@@ -24,7 +24,7 @@ const HousekeepingFailing Kind = "housekeeping_failing"
 var housekeepingFailingKind = definition{
 	Kind: HousekeepingFailing,
 	Meaning: "For about 2 minutes, a process has been failing to delete old events, to write its heartbeat, to record " +
-		"statistics, or to search for missed events.",
+		"statistics, or to record what its service declares.",
 	Reads:     runsWithoutHeartbeat,
 	Reporters: []reporter{failingJobs, silentWorkers},
 	Unless:    allWritesRefused,

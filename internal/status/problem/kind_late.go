@@ -150,7 +150,7 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 		Details: []string{fmt.Sprintf("%s The lane is using %d of its %d worker slots.", ratesText(in, done, keys...), busy, slots)},
 		Remedy:  remedy,
 	}
-	if l := links.In(s)[lane]; l.silent && busy == 0 && keys[0] != stored.RabbitMQOutbox {
+	if l := links.In(s)[lane]; l.silent && busy == 0 && !stored.IsRabbitMQOutbox(keys[0]) {
 		found.Remedy = Remedy{Command: command.Processes, Advice: "Your consumer may be busy with your own jobs. If it isn't, check " +
 			"that it still reads the queue " + l.queue + ", and look for errors in its log. To list the workers:"}
 		return found

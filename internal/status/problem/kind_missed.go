@@ -18,7 +18,7 @@ const Missed Kind = "missed"
 
 var missedKind = definition{
 	Kind:      Missed,
-	Meaning:   "A receiver has missed events, because the program that fired them doesn't declare it.",
+	Meaning:   "Release 0.14.0 found that a receiver has missed events, because the program that fired them didn't declare it.",
 	Reporters: []reporter{missedEvents(missed.Missed)},
 	Remedy:    replayMissed,
 	Buttons:   missedButtons,
@@ -31,21 +31,19 @@ var missedPrunedKind = definition{
 	Meaning: "A receiver has missed events, and you can't replay them, because they or their payloads have been " +
 		"deleted.",
 	Reporters: []reporter{missedEvents(missed.MissedPruned)},
-	Remedy: dismissAfter("These events can't be replayed. Set Subscribe (subscribe: true) so that this doesn't happen again, " +
-		"repair the destination from your own data, then dismiss this problem:"),
-	Buttons: dismissButton,
+	Remedy:    dismissAfter("These events can't be replayed. Repair the destination from your own data, then dismiss this problem:"),
+	Buttons:   dismissButton,
 }
 
 const Unordered Kind = "unordered"
 
 var unorderedKind = definition{
 	Kind: Unordered,
-	Meaning: "Some deliveries to an ordered receiver don't have a key, because the program that fired them doesn't " +
-		"declare the order.",
+	Meaning: "Release 0.14.0 found deliveries to an ordered receiver that don't have a key, because the program that " +
+		"fired them didn't declare the order.",
 	Reporters: []reporter{missedEvents(missed.Unordered)},
-	Remedy: dismissAfter("In the program that fired them, either declare the same order, or remove the receiver and " +
-		"use Subscribe instead. Check the destination's data, then dismiss this problem:"),
-	Buttons: dismissButton,
+	Remedy:    dismissAfter("Upgrade the program that fired them. Check the destination's data, then dismiss this problem:"),
+	Buttons:   dismissButton,
 }
 
 // missedEvents finds events that gave a receiver no delivery, or one without its key.
@@ -129,8 +127,8 @@ func describeMisses(s *read.State, kind missed.Kind, group *missGroup) Finding {
 }
 
 func replayMissed(f Finding) Remedy {
-	const advice = "The program that fired these events doesn't declare every receiver. " +
-		"Declare the missing ones there or set Subscribe (subscribe: true), then replay the events:"
+	const advice = "Upgrade the program that fired these events. If it belongs to another service, " +
+		"also set Subscribe (subscribe: true). Then replay the events:"
 	return Remedy{advice, forEach(f, func(receiver string) string { return replay(receiver, f.Since) })}
 }
 

@@ -17,7 +17,8 @@ const Unplanned Kind = "unplanned"
 var unplannedKind = definition{
 	Kind: Unplanned,
 	Meaning: "A running relay still hasn't created a receiver's deliveries 2 minutes after the event. " +
-		"That can happen to a subscriber, or to a receiver of a failure event if its key or targets function fails. " +
+		"That can happen to an event from a program that doesn't declare the receiver, or to a failure event if a key " +
+		"or targets function fails. " +
 		"This is also reported when such an event has lost its place in the order.",
 	Reporters: []reporter{unplanned},
 	Unless:    allWritesRefused,
@@ -43,7 +44,7 @@ func unplanned(s *read.State) (found []Finding) {
 			Kind: Unplanned, Since: r.UnplannedSince, Deliveries: r.Unplanned, Stalled: true,
 			What: fmt.Sprintf("the relay of %s hasn't created the deliveries for %s, the oldest from %s", r.Key,
 				words.Count(r.Unplanned, "event", "events"), s.Clock(r.UnplannedSince)),
-			Details: []string{"The relay can't keep up, is waiting for a lock, or declares the receiver without Subscribe."},
+			Details: []string{"The relay can't keep up, or is waiting for a lock."},
 		}
 		if r.PlanError != "" {
 			events.Details[0] = phrase.Brief(r.PlanError)

@@ -179,8 +179,8 @@ func undeclared(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	return found
 }
 
-// absentSubscribers finds work that waits while the programs of subscribers are down. Other programs need not
-// declare a subscriber, so unserved would give the wrong cause.
+// absentSubscribers finds work that waits while a receiver's program is down, or after the receiver was deleted. Other
+// programs need not declare it, so unserved would give the wrong cause.
 func absentSubscribers(s *read.State, open []*read.Receiver) []Finding {
 	waiting := read.Where(open, func(r *read.Receiver) bool {
 		unplanned := s.IsOlder(r.UnplannedSince, read.RestartTime) && !r.IsPaused()
@@ -195,11 +195,15 @@ func absentSubscribers(s *read.State, open []*read.Receiver) []Finding {
 		since = clock.EarliestSet(since, r.UnplannedSince)
 	}
 	keys := read.KeysOf(waiting)
+	otherwise := ""
+	if i := slices.IndexFunc(waiting, func(r *read.Receiver) bool { return r.Unplanned > 0 && !s.Declares(r.Key) }); i >= 0 {
+		otherwise = "If you have removed " + waiting[i].Key + " on purpose, run `" + unsubscribe(waiting[i].Key) + "`"
+	}
 	return []Finding{{
-		Kind: NoRelay, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries,
+		Kind: NoRelay, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries, Otherwise: otherwise,
 		What: phrase.NoRelayFor(keys...) + ": " + waitText(s, since, deliveries),
 		Remedy: Remedy{
-			Advice:  "Nothing is lost. Start a relay in the subscriber's program. To list the subscriptions:",
+			Advice:  "Nothing is lost. Start a relay in the receiver's program. To list the subscriptions:",
 			Command: command.Subscriptions,
 		},
 	}}

@@ -90,7 +90,7 @@ func ShowOutboxFields(ctx context.Context, st store.Store, deliveries []store.De
 	for i := range deliveries {
 		d := &deliveries[i]
 		d.AsynqQueue = stored.AsynqQueue(d.Receiver)
-		if d.AsynqQueue != "" || d.Receiver == stored.RabbitMQOutbox {
+		if d.AsynqQueue != "" || stored.IsRabbitMQOutbox(d.Receiver) {
 			byEvent[d.EventID] = d
 			ids = append(ids, d.EventID)
 		}
@@ -102,7 +102,7 @@ func ShowOutboxFields(ctx context.Context, st store.Store, deliveries []store.De
 		}
 		for _, event := range events {
 			var task struct{ ID, Type string }
-			if d := byEvent[event.ID]; d.Receiver == stored.RabbitMQOutbox {
+			if d := byEvent[event.ID]; stored.IsRabbitMQOutbox(d.Receiver) {
 				showMessage(d, event)
 			} else if json.Unmarshal([]byte(event.Headers[stored.AsynqHeader]), &task) == nil {
 				d.TaskID, d.TaskType = task.ID, task.Type

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/feature/missed"
+	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/ops"
@@ -56,8 +57,18 @@ func (s *Shop) plan() {
 	planner.Once(s.t.Context())
 }
 
-// checkEvents looks for events that the receiver has missed, as a relay does.
-func (s *Shop) checkEvents() { missed.New(s.program, quiet).Once(s.t.Context()) }
+// recordMisses reports all events as a relay of 0.14.0 would.
+func (s *Shop) recordMisses(kind missed.Kind) {
+	s.Exec(`INSERT INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+		SELECT ?, ?, id, name, recorded_at, true FROM waybill_event`, s.Receiver, string(kind))
+}
+
+// register records the receiver for the shop, as its relay does.
+func (s *Shop) register() { registerIn(s, s.program) }
+
+func registerIn(s *Shop, st store.Store) {
+	registrar.New(st, quiet, st.Info().Registry.Receivers("")).Once(s.t.Context())
+}
 
 // fire records events or tasks with the shop's key.
 func (s *Shop) fire(n int) { s.fireFor(s.Key, n) }

@@ -79,22 +79,6 @@ func TestDeploysThatLeaveARunBehindAreNoProblem(t *testing.T) {
 	})
 }
 
-func TestWithdrawnCanaryLeavesNoWatch(t *testing.T) {
-	onEachStore(t, func(s *shop) {
-		old := s.open(s.receiver("crm", "placed paid"))
-		s.serve(old, bridge.Options{})
-		withdraw := s.serve(s.open(s.receiver("crm", "placed refunded")), bridge.Options{})
-		time.Sleep(time.Second)
-		withdraw()
-		s.fire(old, "refunded", "a1")
-		time.Sleep(7 * time.Second)
-		s.wantHealthy()
-		s.fire(s.tool, "paid", "a2") // the canary had removed this watch
-		time.Sleep(7 * time.Second)
-		s.wantProblem("missed", "paid")
-	})
-}
-
 // A relay of the old release starts after one of the new release, and checks an event that ran under the new name.
 func TestOldReleaseMissesNothingOfTheNewName(t *testing.T) {
 	onEachStore(t, func(s *shop) {

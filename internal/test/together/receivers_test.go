@@ -3,8 +3,6 @@ package together
 import (
 	"testing"
 	"time"
-
-	"github.com/waybill-go/waybill/internal/test/poll"
 )
 
 func TestServicesHaveTheirOwnReceivers(t *testing.T) {
@@ -22,35 +20,5 @@ func TestServicesHaveTheirOwnReceivers(t *testing.T) {
 				s.Errorf("the %s of %s %s", process.Kind, process.Lanes, process.Differs)
 			}
 		}
-	})
-}
-
-// Relays cannot find such a miss, because an event may have no targets.
-func TestAnotherServiceFiresForAReceiverWithTargets(t *testing.T) {
-	onEachStore(t, func(s *shop) {
-		mail, _ := s.start(s.receiver("mail", "order.placed", subscribes))
-		_, stop := s.start(s.receiver("hooks", "order.*", withTargets))
-		s.wantHealthy()
-		s.fire(mail, "order.placed", "a1")
-		s.awaitRuns("a1")
-		poll.Until(s, "the next heartbeat", func() bool { return s.problems() != "" })
-		s.wantProblem("different_receivers: hooks isn't getting the order.placed events", "set Subscribe")
-		stop()
-		s.start(s.receiver("hooks", "order.*", withTargets, subscribes))
-		s.wantHealthy()
-	})
-}
-
-func TestReleaseAddsAReceiverWithTargets(t *testing.T) {
-	onEachStore(t, func(s *shop) {
-		mail := s.receiver("mail", "placed")
-		old, _ := s.start(mail)
-		s.start(mail, s.receiver("hooks", "placed", withTargets))
-		s.fire(old, "placed", "a1")
-		s.awaitRuns("a1")
-		s.advance(time.Minute)
-		s.wantHealthy()
-		s.advance(10 * time.Minute)
-		s.wantProblem("different_receivers: hooks isn't getting the placed events")
 	})
 }

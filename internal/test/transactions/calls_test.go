@@ -184,6 +184,10 @@ var writes = map[string]func(s *shop) step{
 		name := s.runFormer()
 		return func(ctx context.Context) error { return errOf(ops.Unsubscribe(ctx, s.store, name, byAnn)) }
 	},
+	"ops.HandOver": func(s *shop) step {
+		request := ops.HandOverRequest{Schedule: s.runFormer(), To: "billing"}
+		return func(ctx context.Context) error { return errOf(ops.HandOver(ctx, s.store, request, byAnn)) }
+	},
 	"ops.Dismiss": func(s *shop) step {
 		s.miss("mail", "missed")
 		return func(ctx context.Context) error { return errOf(ops.Dismiss(ctx, s.store, "missed", "mail", byAnn)) }

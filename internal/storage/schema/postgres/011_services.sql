@@ -10,7 +10,11 @@ CREATE TABLE IF NOT EXISTS waybill.declaration (
     PRIMARY KEY (kind, name)
 );
 
--- Roles get the rights that match those they have, so programs with narrow grants can use the new table.
+-- Each Fire follows these facts, so roles with the grants of an earlier release need them too. They are names and times.
+GRANT SELECT ON waybill.declaration TO PUBLIC;
+
+-- Roles get the rights that match those they have, so programs with narrow grants keep working. The last rule is for a
+-- Fire with ordered keys, which checks whether an earlier event of its key is still unplanned.
 DO $$
 DECLARE
     statement text; /**/
@@ -18,9 +22,9 @@ BEGIN
     FOR statement IN
         SELECT 'GRANT ' || needed || ' TO ' || CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END
           FROM (VALUES
-               ('SELECT', 'waybill.delivery', 'SELECT ON waybill.declaration'),
                ('UPDATE', 'waybill.delivery', 'SELECT, INSERT, UPDATE, DELETE ON waybill.declaration'),
-               ('DELETE', 'waybill.history',  'SELECT, INSERT ON waybill.declaration')
+               ('DELETE', 'waybill.history',  'SELECT, INSERT ON waybill.declaration'),
+               ('INSERT', 'waybill.flow_lock', 'SELECT (id, receiver, target, status, available_at) ON waybill.delivery')
                ) AS rule (had, had_on, needed)
           JOIN pg_class ON oid = had_on::regclass
           JOIN aclexplode(COALESCE(relacl, acldefault('r', relowner))) ON privilege_type = had

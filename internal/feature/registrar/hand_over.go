@@ -1,0 +1,167 @@
+package registrar
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+)
+
+// HandOver is one change by an operator. Its tables work in a transaction. Every change can be repeated, which moves the
+// rows that open transactions have written in the meantime.
+type HandOver struct {
+	DB      sqldb.Tables
+	Records *owners.Records
+	Moved   int // rows that had been parked
+}
+
+// Schedule gives a schedule's name to a service.
+func (h *HandOver) Schedule(ctx context.Context, name, to string) error {
+	fact, isOwned := h.Records.Fact(owners.ScheduleKind, name)
+	if !isOwned {
+		return input.NotFoundf("no service has run a schedule named %q: correct its name", name)
+	}
+	fact.Service = to
+	return owners.Write(ctx, h.DB, fact.Set(h.DB))
+}
+
+// Receiver gives a receiver's name to a service, together with its rows.
+func (h *HandOver) Receiver(ctx context.Context, name, to string) error {
+	current, err := h.owner(name)
+	if err != nil {
+		return err
+	}
+	fact, parked := current.Fact, h.Records.ParkedName(name, to)
+	fact.Service = to
+	if own := h.Records.Receiver(parked); own != nil && own.Parked {
+		declaration := own.Declaration
+		declaration.Parked, declaration.Adopting = false, false
+		fact.Value = owners.Encode(declaration)
+	}
+	if err := owners.Write(ctx, h.DB, append(h.forget(parked), fact.Set(h.DB))...); err != nil {
+		return err
+	}
+	return h.unpark(ctx, parked, name, "")
+}
+
+// NewName gives a service's parked rows to the receiver that has replaced the one with the taken name.
+func (h *HandOver) NewName(ctx context.Context, name, service, newName string) error {
+	if _, err := h.owner(name); err != nil {
+		return err
+	}
+	if h.Records.Receiver(newName) == nil || h.Records.IsOthers(newName, service) {
+		return input.Errorf("the service %s doesn't run %q: correct the names, or deploy the new one first", service, stored.ShownName(newName))
+	}
+	parked, event := h.Records.ParkedName(name, service), ""
+	if stored.AsynqQueue(name) != "" { // a task's event is named after its queue
+		event = newName
+	}
+	if err := owners.Write(ctx, h.DB, h.forget(parked)...); err != nil {
+		return err
+	}
+	return h.unpark(ctx, parked, newName, event)
+}
+
+// Service makes two names one service. running are the receivers that running processes declare.
+func (h *HandOver) Service(ctx context.Context, from, to string, running []string) error {
+	if !slices.Contains(h.Records.Services(), from) {
+		return input.NotFoundf("no service named %q has recorded anything: use one of %s", from, strings.Join(h.Records.Services(), ", "))
+	}
+	first, names := h.Records.First(from), slices.Concat(h.Records.NamesOf(from), h.Records.NamesOf(to))
+	var changes []sqldb.Statement
+	if !h.Records.Same(from, to) {
+		own := h.Records.First(to)
+		changes = append(changes, declared.Fact{Kind: owners.RenamedKind, Name: own, Service: own, Value: first}.Set(h.DB))
+		for _, fact := range h.Records.RetentionsOf(to) { // its processes record them again, under the first name
+			changes = append(changes, fact.Update(h.DB, owners.Encode(owners.Retention{})))
+		}
+	}
+	var moves [][2]string
+	for _, receiver := range h.Records.Receivers {
+		isOwn, name := slices.Contains(names, receiver.Service), receiver.Name
+		parked, own := name, name
+		if !isOwn {
+			parked, own = stored.OfService(name, first), stored.OfService(name, to)
+		}
+		for _, service := range slices.Compact(slices.Sorted(slices.Values(names))) {
+			former := stored.OfService(name, service)
+			isPerService := receiver.IsPerService()
+			switch {
+			case isPerService && former != own && (isOwn || !slices.Contains(running, former)):
+				moves = append(moves, [2]string{former, own})
+			case !isPerService && !receiver.Parked && former != parked:
+				changes = append(changes, h.forget(former)...)
+				moves = append(moves, [2]string{stored.PlaceholderReceiver(former), stored.PlaceholderReceiver(parked)})
+			}
+		}
+	}
+	err := owners.Write(ctx, h.DB, changes...)
+	for _, move := range moves {
+		if err == nil {
+			err = h.move(ctx, move[0], move[1], "")
+		}
+	}
+	return err
+}
+
+// Separate undoes Service. The names that each has recorded stay with it.
+func (h *HandOver) Separate(ctx context.Context, from, to string) error {
+	fact, _ := h.Records.Fact(owners.RenamedKind, to)
+	if fact.Value == "" || !h.Records.Same(from, to) {
+		return input.NotFoundf("%s isn't a new name of %s: give the names as you did for the hand-over", to, from)
+	}
+	return owners.Write(ctx, h.DB, fact.Update(h.DB, ""))
+}
+
+func (h *HandOver) owner(name string) (*owners.Receiver, error) {
+	switch current := h.Records.Receiver(name); {
+	case current != nil && current.IsPerService():
+		return nil, input.Errorf("every service runs its own %s, so it can't be handed over", name)
+	case current == nil || current.Parked:
+		return nil, input.NotFoundf("no service has run %q: correct its name", stored.ShownName(name))
+	default:
+		return current, nil
+	}
+}
+
+// forget makes Fire stop parking rows under a name. A process that still needs the record writes it again.
+func (h *HandOver) forget(parked string) []sqldb.Statement {
+	if own := h.Records.Receiver(parked); own != nil && own.Parked {
+		return []sqldb.Statement{own.Update(h.DB, owners.Encode(owners.Declaration{}))}
+	}
+	return nil
+}
+
+func (h *HandOver) unpark(ctx context.Context, parked, to, event string) error {
+	return h.move(ctx, stored.PlaceholderReceiver(parked), stored.PlaceholderReceiver(to), event)
+}
+
+// move gives pending rows to another receiver. Unless event is empty, their events get that name.
+func (h *HandOver) move(ctx context.Context, from, to, event string) error {
+	sql := feature.SQL(h.DB)
+	for {
+		ids, err := sqldb.Find(ctx, h.DB, "find the waiting work", scan.One[int64], sql.movable,
+			named.Args{"from": from, "to": to, "limit": rowsAtOnce})
+		if err != nil || len(ids) == 0 {
+			return err
+		}
+		if event != "" {
+			err = writeEach(ctx, h.DB, sql.renameEvents, event, ids)
+		}
+		if err := cmp.Or(err, writeEach(ctx, h.DB, sql.move, to, ids)); err != nil {
+			return fmt.Errorf("move the waiting work to %s: %w", to, err)
+		}
+		if h.Moved += len(ids); len(ids) < rowsAtOnce {
+			return nil
+		}
+	}
+}

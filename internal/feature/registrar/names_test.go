@@ -1,0 +1,177 @@
+package registrar_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/relay"
+	"github.com/waybill-go/waybill/schedule"
+	"github.com/waybill-go/waybill/store"
+)
+
+const mailIsTaken = "the receiver mail belongs to the service shop, so it doesn't run in billing"
+
+func TestOnlyTheTakenNameDoesNotRun(t *testing.T) {
+	inTown(t, func(w *town) {
+		shop := w.start("shop", w.receiver("mail"))
+		billing := w.start("billing", w.receiver("mail"), w.receiver("invoice"))
+		w.wantProblems(mailIsTaken)
+		billing.log.Want(w, 1, "ERROR", mailIsTaken, "hand-over --receiver mail --to billing")
+		if err := bridge.Check(w.Context(), billing.Store, local.New()); !strings.Contains(fmt.Sprint(err), mailIsTaken) {
+			w.Errorf("the health check says %v", err)
+		}
+		w.must(bridge.Check(w.Context(), shop.Store, local.New()))
+
+		shop.fire(1)
+		billing.fire(2)
+		w.open("billing").fire(3)
+		w.insert(4)
+		w.wantRuns("billing/invoice:[2 3 4] shop/mail:[1 4]")
+		billing.stop()
+		w.wantProblems("3 events are waiting")
+
+		w.start("billing", w.receiver("billing.mail"), w.receiver("invoice"))
+		w.handOver(ops.HandOverRequest{Receiver: "mail", From: "billing", As: "billing.mail"}, 3)
+		w.open("billing").fire(5)
+		w.wantRuns("billing/billing.mail:[2 3 4 5] billing/invoice:[5]")
+		w.wantProblems()
+	})
+}
+
+func TestTheFirstServiceAdoptsOnlyItsOwnRowsAndThoseWithoutAService(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.open("shop", w.receiver("mail")).fire(1, 2)
+		w.db.Exec(`UPDATE #event SET service = NULL WHERE id = 1`) // as 0.14.0 leaves it
+		w.open("billing", w.receiver("mail")).fire(3)
+		w.start("shop", w.receiver("mail"))
+		w.wantRuns("shop/mail:[1 2]")
+		w.wantProblems(mailIsTaken + "; 1 event is waiting")
+	})
+}
+
+func TestAProgramThatOnlyFiresLogsTheCollision(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("mail"))
+		api := w.open("billing", w.receiver("mail"))
+		api.fire(1, 2)
+		api.log.Want(w, 1, "ERROR", mailIsTaken)
+		w.wantRuns("")
+	})
+}
+
+func TestWorkersOnOneQueueLeaveEachOthersMessagesAlone(t *testing.T) {
+	inTown(t, func(w *town) {
+		shop, billing := w.open("shop", w.receiver("mail")), w.open("billing", w.receiver("mail"), w.receiver("invoice"))
+		queue, quiet := local.New(), slog.New(slog.DiscardHandler)
+		ctx, stop := context.WithCancel(w.Context())
+		done := make(chan error)
+		for _, p := range []*program{shop, billing} {
+			go func() { done <- bridge.Run(ctx, p.Store, queue, bridge.Options{Logger: quiet}) }()
+			time.Sleep(time.Second)
+		}
+		shop.fire(1, 2, 3, 4, 5, 6)
+		time.Sleep(2 * time.Minute)
+		w.wantRuns("shop/mail:[1 2 3 4 5 6]")
+		stop()
+		w.must(<-done)
+		w.must(<-done)
+	})
+}
+
+func TestAHandOverMovesANameWhileBothServicesRun(t *testing.T) {
+	inTown(t, func(w *town) {
+		shop, billing := w.start("shop", w.receiver("mail")), w.start("billing", w.receiver("mail"))
+		billing.fire(1)
+		w.handOver(ops.HandOverRequest{Receiver: "mail", To: "billing"}, 1)
+		billing.fire(2)
+		shop.fire(3)
+		w.wantRuns("billing/mail:[1 2]")
+		w.wantProblems("belongs to the service billing, so it doesn't run in shop")
+	})
+}
+
+func TestARenamedServiceKeepsItsNamesAndKeys(t *testing.T) {
+	for _, when := range []string{"before the deploy", "after the deploy"} {
+		t.Run(when, func(t *testing.T) {
+			inTown(t, func(w *town) {
+				rename := ops.HandOverRequest{From: "shop", To: "store"}
+				old := w.start("shop", w.receiver("crm", byCustomer))
+				_, err := old.FireAll(w.Context(), waybill.Envelope{Event: placed{"acme", 1}, DedupeKey: "order-1"})
+				w.must(err)
+				w.wantRuns("shop/crm:[1]")
+				if when == "before the deploy" {
+					w.handOver(rename, 0)
+				}
+				renamed := w.start("store", w.receiver("crm", byCustomer))
+				old.stop()
+				renamed.fire(2)
+				w.open("store").fire(3)
+				if when == "after the deploy" {
+					w.wantProblems("hand-over --from shop --to store")
+					w.handOver(rename, 2)
+				}
+				w.open("shop").fire(4)
+				if _, err := renamed.FireAll(w.Context(), waybill.Envelope{Event: placed{"acme", 5}, DedupeKey: "order-1"}); err == nil {
+					w.Error("the key of the former name doesn't count")
+				}
+				w.wantRuns("store/crm:[2 3 4]")
+				w.wantProblems()
+
+				rename.Undo = true
+				w.handOver(rename, 0)
+				time.Sleep(15 * time.Second)
+				w.wantProblems("doesn't run in store")
+			})
+		})
+	}
+}
+
+func TestAScheduleFiresInOneService(t *testing.T) {
+	inTown(t, func(w *town) {
+		cleanup := func(n int) declaration {
+			return func(reg *waybill.Registry) {
+				waybill.Every(reg, "cleanup", "@every 10s", func(time.Time) placed { return placed{N: n} })
+				waybill.EveryKey(reg, "statement", func(string, time.Time) (placed, error) { return placed{}, nil })
+			}
+		}
+		w.start("shop", cleanup(1), w.receiver("mail"))
+		billing := w.start("billing", cleanup(2), w.receiver("invoice"))
+		time.Sleep(25 * time.Second)
+		w.wantRuns("shop/mail:[1 1 1]")
+		w.wantProblems("the schedule cleanup belongs to the service shop", "the schedule statement belongs")
+		ctx := w.Context()
+		err := billing.Transaction(ctx, "*sql.Tx", func(ctx context.Context, _ any, _ store.Store) error {
+			return schedule.Set(ctx, billing.Store, waybill.TxFrom(ctx), "statement", "acme", "@daily")
+		})
+		if !strings.Contains(fmt.Sprint(err), "belongs to the service shop") {
+			w.Errorf("setting a key of the other service: %v", err)
+		}
+
+		w.handOver(ops.HandOverRequest{Schedule: "cleanup", To: "billing"}, 0)
+		w.takeRuns()
+		time.Sleep(15 * time.Second)
+		w.wantRuns("billing/invoice:[2 2]")
+	})
+}
+
+func TestARelayThatRunsOnceChangesNoRecord(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("mail", waybill.Options{OnFailure: "mail.failed"})).stop()
+		for _, options := range []waybill.Options{{}, {OnFailure: "other"}} {
+			r, err := relay.New(relay.Config{Store: w.open("shop", w.receiver("mail", options)).Store, Backend: local.New()})
+			w.must(err)
+			time.Sleep(time.Minute)
+			_, err = r.Once(w.Context(), 0)
+			w.must(err)
+			w.wantCount("declaration WHERE value LIKE '%mail.failed%'", 1)
+		}
+	})
+}

@@ -1,0 +1,41 @@
+package registrar
+
+import "github.com/waybill-go/waybill/internal/base/stored"
+
+var mysql = statements{
+	newest: `SELECT COALESCE(max(id), 0) FROM waybill_event`,
+	foreign: `
+SELECT d.id, e.service FROM waybill_event AS e STRAIGHT_JOIN waybill_delivery AS d FORCE INDEX (by_event) ON d.event_id = e.id
+ WHERE e.id > @after AND e.service IS NOT NULL AND d.receiver = @receiver AND d.status = 'pending'`,
+	foreignAmong: `
+SELECT id, COALESCE((SELECT service FROM waybill_event AS e WHERE e.id = d.event_id), '') FROM waybill_delivery AS d
+ WHERE id IN (@ids)`,
+	unreceived: `
+SELECT id, name FROM waybill_event AS e
+ WHERE id > @after AND service = @service AND suppressed IS NULL AND payload IS NOT NULL
+   AND (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
+   AND (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
+ ORDER BY id`,
+	movable: `
+SELECT id FROM waybill_delivery AS d
+ WHERE receiver = @from AND status = 'pending'
+   AND (SELECT 1 FROM waybill_delivery AS o FORCE INDEX (by_event)
+         WHERE o.event_id = d.event_id AND o.receiver = @to AND o.target = d.target LIMIT 1) IS NULL
+ ORDER BY available_at, id LIMIT @limit`,
+
+	move: `
+UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET receiver = @to, available_at = GREATEST(available_at, @now)
+ WHERE id IN (@ids) AND status = 'pending'`,
+	park: `
+UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET receiver = @to, available_at = ` + stored.MicrosOwnKey + `
+ WHERE id IN (@ids) AND status = 'pending'`,
+	placeholders: `
+INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, available_at, due_at)
+SELECT id, @to, '', ` + placeholderAttempts + `, ` + stored.MicrosOwnKey + `, recorded_at
+  FROM waybill_event WHERE id IN (@ids) ORDER BY id`,
+	renameEvents: `
+UPDATE waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = d.event_id
+   SET e.name = @to WHERE d.id IN (@ids)`,
+	reopen: `
+UPDATE waybill_subscription SET ended = false, events = '{}', served_at = @now WHERE receiver = @receiver AND ended`,
+}

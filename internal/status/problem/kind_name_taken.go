@@ -1,0 +1,69 @@
+package problem
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/words"
+)
+
+const NameTaken Kind = "name_taken"
+
+var nameTakenKind = definition{
+	Kind: NameTaken,
+	Meaning: "A service declares a receiver, a schedule or an Asynq queue whose name belongs to another service, so it " +
+		"doesn't run there. This is also reported while work from that time is still waiting.",
+}
+
+// takenNames has two sources, because a program that only fires has no heartbeat, and a schedule leaves no rows behind.
+func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
+	var collisions []owners.Collision
+	add := func(c owners.Collision) int {
+		isSame := func(other owners.Collision) bool {
+			return other.Name == c.Name && other.IsSchedule == c.IsSchedule && s.Owners.Same(other.Service, c.Service)
+		}
+		if !slices.ContainsFunc(collisions, isSame) {
+			collisions, found = append(collisions, c), append(found, Finding{Kind: NameTaken, What: c.What()})
+		}
+		return slices.IndexFunc(collisions, isSame)
+	}
+	for _, p := range s.Processes {
+		for _, c := range s.Reports[p.ID].Collisions {
+			if c := owners.Collision(c); s.Owners.StillCollides(c) {
+				i := add(c)
+				found[i].Since = clock.EarliestSet(found[i].Since, p.StartedAt)
+			}
+		}
+	}
+	for _, r := range s.Receivers {
+		name, service := stored.ServiceIn(r.Key)
+		owner, own := s.Owners.Receiver(name), s.Owners.Receiver(r.Key)
+		if owner == nil || service == "" || r.Unplanned == 0 || (own != nil && !own.Parked && own.Lane != "") {
+			continue
+		}
+		i := add(owners.Collision{Name: name, Service: service, Owner: owner.Service})
+		f := &found[i]
+		f.Receivers, f.Explains, f.Deliveries = []string{r.Key}, []string{r.Key}, r.Unplanned
+		f.Since = cmp.Or(r.UnplannedSince, f.Since)
+		f.What += "; " + words.Count(r.Unplanned, "event is", "events are") + " waiting"
+	}
+	for i, c := range collisions {
+		advice := "Give it a new name in " + c.Service + ", or give that service its own namespace."
+		if !c.IsSchedule {
+			advice += " After you have deployed a new name, move the waiting work with `" + c.MoveTo("NEW_NAME") + "`."
+		}
+		found[i].Details = []string{advice}
+		found[i].Otherwise = "If " + c.Service + " is the new name of the service " + c.Owner + ", run `" + c.Rename() + "`"
+		found[i].Remedy = Remedy{"Nothing is lost. If the name should move to " + c.Service + ", hand it over:", c.HandOver()}
+		if !s.Owners.StillCollides(c) { // a transaction was open during the hand-over
+			noun, name := c.Noun()
+			found[i].What = "work for the " + noun + " " + name + " is still waiting from before its hand-over"
+			found[i].Details, found[i].Otherwise, found[i].Remedy.Advice = nil, "", "Repeat the hand-over:"
+		}
+	}
+	return found
+}

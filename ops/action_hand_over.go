@@ -1,0 +1,99 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/registrar"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+// HandOverRequest describes one of three changes:
+//
+//   - With a name and To, the name moves to that service, together with its unfinished deliveries.
+//   - With a name, From and As, the work that the service From couldn't run under that name goes to its new name.
+//   - With only From and To, the service From is renamed to To. From then on, both names mean the same service.
+type HandOverRequest struct {
+	// At most one of these names can be set. Queue is one that an Asynq Outbox serves.
+	Receiver string `json:"receiver,omitempty"`
+	Queue    string `json:"queue,omitempty"`
+	Schedule string `json:"schedule,omitempty"`
+
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+	As   string `json:"as,omitempty"`
+	Undo bool   `json:"undo,omitempty"` // takes back the renaming of a service
+}
+
+// HandOver changes which service a name belongs to, and returns how many waiting events and tasks it has passed on. Running
+// processes follow within half a minute. You can repeat it, for example if a transaction was open at the time.
+func HandOver(ctx context.Context, st store.Store, request HandOverRequest, action Action) (moved int, err error) {
+	defer setType(&err)
+	leave, err := joinTx(&ctx, &st)
+	defer leave()
+	if err != nil {
+		return 0, err
+	}
+	if err := request.check(); err != nil {
+		return 0, fmt.Errorf("hand over: %w", err)
+	}
+	now, err := read.OverviewOf(ctx, st)
+	if err != nil {
+		return 0, fmt.Errorf("hand over: %w", err)
+	}
+	var running []string
+	for _, process := range now.Processes {
+		running = append(running, process.Receivers...)
+	}
+	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
+		h := registrar.HandOver{DB: in.Tables().Searching()}
+		if h.Records, err = owners.Read(ctx, h.DB); err == nil {
+			err = request.apply(ctx, &h, running)
+		}
+		moved = h.Moved
+		return &recorded{Action: "hand-over", Filter: request, Events: int64(moved)}, err
+	})
+	if err != nil {
+		return 0, fmt.Errorf("hand over: %w", err)
+	}
+	return moved, nil
+}
+
+func (r HandOverRequest) check() error {
+	names := slices.DeleteFunc([]string{r.Receiver, r.Queue, r.Schedule}, func(name string) bool { return name == "" })
+	renamesService := len(names) == 0 && r.From != "" && r.To != "" && r.From != r.To && r.As == ""
+	movesName := len(names) == 1 && r.From == "" && r.To != "" && r.As == "" && !r.Undo
+	movesWork := len(names) == 1 && r.Schedule == "" && r.From != "" && r.To == "" && r.As != "" && !r.Undo
+	if !renamesService && !movesName && !movesWork {
+		return input.Errorf("give one name with --to, a receiver or a queue with --from and --as, or only --from and --to")
+	}
+	if err := cmp.Or(waybill.NewRegistry(r.From).Err(), waybill.NewRegistry(r.To).Err()); err != nil {
+		return input.Errorf("%v", err)
+	}
+	return nil
+}
+
+func (r HandOverRequest) apply(ctx context.Context, h *registrar.HandOver, running []string) error {
+	name, newName := r.Receiver, r.As
+	if r.Queue != "" {
+		name, newName = stored.AsynqOutbox(r.Queue), stored.AsynqOutbox(r.As)
+	}
+	switch {
+	case r.Schedule != "":
+		return h.Schedule(ctx, r.Schedule, r.To)
+	case r.As != "":
+		return h.NewName(ctx, name, r.From, newName)
+	case name != "":
+		return h.Receiver(ctx, name, r.To)
+	case r.Undo:
+		return h.Separate(ctx, r.From, r.To)
+	}
+	return h.Service(ctx, r.From, r.To, running)
+}
