@@ -4,7 +4,9 @@ package neighbours_test
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -68,9 +70,11 @@ func shareOneDatabase(t *testing.T, db *stores.Database, url string) {
 			db.Count("delivery WHERE receiver = 'inbox.in@billing' AND last_error LIKE '%billing can%'") == 1
 	})
 
-	// A cron job with a stock bridge runs nothing of theirs.
+	// A cron job with a stock bridge declares the same name, and would keep nothing.
+	receivers := filepath.Join(t.TempDir(), "receivers.yaml")
+	w.must(os.WriteFile(receivers, []byte("service: cron\nreceivers:\n- {key: mail, event: order.placed, exec: ['false']}\n"), 0o600))
 	events := db.Count("event")
-	w.command("relay", "--once", "--backend", "local")
+	w.command("relay", "--once", "--backend", "local", "--receivers", receivers, "--keep", "1s")
 	if after := db.Count("event"); after < events {
 		t.Errorf("%d of %d events are left", after, events)
 	}
