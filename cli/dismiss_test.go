@@ -12,7 +12,8 @@ func TestDismissMissedEvents(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, "receivers:\n- {key: audit, event: 'order.*', exec: ['true']}\n")
 		b.succeeds("fire", "order.placed", "--payload", "{}", "--receivers", b.file("other.yaml", oneReceiver))
-		const by0140 = `INSERT INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+		const by0140 = `DELETE FROM waybill_delivery WHERE receiver <> 'a';
+			INSERT INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
 			SELECT 'audit', 'missed', id, name, recorded_at, true FROM waybill_event`
 		if _, err := b.openSQLite(waybill.NewRegistry("shop")).DB().ExecContext(t.Context(), by0140); err != nil {
 			t.Fatal(err)

@@ -23,8 +23,8 @@ reports name_taken. This command has three ways to resolve that:
 
 With a name and --to, the name moves to that service, together with all its unfinished deliveries.
 With a name, --from and --as, the waiting work of a service goes to the new name that you have
-deployed for it. With only --from and --to, a service is renamed, and both names then mean the
-same service. Do that before you deploy the new name, so that nothing has to wait.
+chosen for it. With only --from and --to, a service is renamed, and both names then mean the same
+service. Do either before you deploy the new name, except for a queue, and again afterwards.
 
 The command prints how many waiting events and tasks it has passed on. Running processes follow
 within half a minute, and it is safe to repeat.`,
@@ -56,6 +56,9 @@ func handOver(cmd *cobra.Command, st store.Store, r ops.HandOverRequest, c *acti
 	switch {
 	case r.As != "":
 		result = fmt.Sprintf("the waiting work of %s for %s goes to %s", printable(r.From), name, printable(r.As))
+	case r.Receiver != "":
+		result = fmt.Sprintf("%s and its unfinished work belong to the service %s, and it needs Subscribe for the events of any other",
+			name, printable(r.To))
 	case name != "":
 		result = fmt.Sprintf("%s and its unfinished work belong to the service %s", name, printable(r.To))
 	case r.Undo:

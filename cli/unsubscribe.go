@@ -56,7 +56,7 @@ func unsubscribe(cmd *cobra.Command, st store.Store, receiver string, c *action)
 	}
 	out := cmd.OutOrStdout()
 	if !c.DryRun {
-		fmt.Fprintf(out, "the subscription of %s has ended\n", printable(receiver))
+		fmt.Fprintf(out, "events are no longer kept for %s\n", printable(receiver))
 	}
 	if slices.ContainsFunc(all, func(s ops.Subscription) bool { return s.Receiver == receiver && s.Served }) {
 		fmt.Fprintln(out, "a running relay still declares it with Subscribe, and will subscribe again when it restarts")

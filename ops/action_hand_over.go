@@ -48,14 +48,17 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 	if err != nil {
 		return 0, fmt.Errorf("hand over: %w", err)
 	}
-	var running []string
+	var running, services []string
 	for _, process := range now.Processes {
 		running = append(running, process.Receivers...)
+		if process.Queue != nil {
+			services = append(services, process.Queue.Service)
+		}
 	}
 	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		h := registrar.HandOver{DB: in.Tables().Searching()}
 		if h.Records, err = owners.Read(ctx, h.DB); err == nil {
-			err = request.apply(ctx, &h, running)
+			err = request.apply(ctx, &h, running, append(h.Records.Services(), services...))
 		}
 		moved = h.Moved
 		return &recorded{Action: "hand-over", Filter: request, Events: int64(moved)}, err
@@ -80,12 +83,14 @@ func (r HandOverRequest) check() error {
 	return nil
 }
 
-func (r HandOverRequest) apply(ctx context.Context, h *registrar.HandOver, running []string) error {
+func (r HandOverRequest) apply(ctx context.Context, h *registrar.HandOver, running, services []string) error {
 	name, newName := r.Receiver, r.As
 	if r.Queue != "" {
 		name, newName = stored.AsynqOutbox(r.Queue), stored.AsynqOutbox(r.As)
 	}
 	switch {
+	case r.From == "" && !slices.Contains(services, r.To):
+		return input.NotFoundf("no service named %q has run: correct its name, or start it first", r.To)
 	case r.Schedule != "":
 		return h.Schedule(ctx, r.Schedule, r.To)
 	case r.As != "":

@@ -90,7 +90,7 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 		p.wantProblems()
 		time.Sleep(20 * time.Minute)
 		p.otherRelay()
-		p.wantProblems("no_relay: no relay is running for the subscriber billing: 3 deliveries are waiting, the oldest since 00:00:01" +
+		p.wantProblems("no_relay: no relay is running for the receiver billing: 3 deliveries are waiting, the oldest since 00:00:01" +
 			strings.Replace(startBilling, "Nothing", "If you have removed billing on purpose, run `bridge unsubscribe billing`. Otherwise, nothing", 1))
 
 		report, err := ops.Status(p.Context(), p.tool, nil)
@@ -109,7 +109,7 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 		if err != nil {
 			p.Fatal(err)
 		}
-		equal(p, "text", event.Deliveries[0].Text, "Not delivered to billing yet: no relay is running for the subscriber billing")
+		equal(p, "text", event.Deliveries[0].Text, "Not delivered to billing yet: no relay is running for the receiver billing")
 		reported, _ := ops.Reported(p.Context(), p.tool)
 		equal(p, "receivers", reported, []ops.Declaration{{Receiver: "billing", Subscribe: true}})
 
@@ -135,7 +135,7 @@ func TestASubscriberThatIsDownDuringABackoffIsNotUndeclared(t *testing.T) {
 		p.billing.end("billing", store.Ack{Status: waybill.Pending, Error: "refused", Wait: time.Hour})
 		time.Sleep(5 * time.Minute)
 		p.otherRelay()
-		p.wantProblems("no_relay: no relay is running for the subscriber billing: 1 delivery is waiting, the oldest since 00:00:01" +
+		p.wantProblems("no_relay: no relay is running for the receiver billing: 1 delivery is waiting, the oldest since 00:00:01" +
 			startBilling)
 	})
 }

@@ -52,7 +52,7 @@ func TestPagesOfAnUnplannedEvent(t *testing.T) {
 		delivery := b.get("oscar", b.link(list, "delivery/"))
 		b.shows(list, 200, "waiting billing order.placed unplanned", "no bank for [hidden]")
 		for _, page := range []answer{overview, b.get("oscar", "api/"), delivery, b.get("oscar", "event/"+path(event))} {
-			b.shows(page, 200, "no relay is running for the subscriber billing")
+			b.shows(page, 200, "no relay is running for the receiver billing")
 			if strings.Contains(page.body, stored.PlaceholderPrefix) || strings.Contains(page.body, "4111-") {
 				t.Errorf("the page shows the name of the placeholder, or a part of the payload:\n%s", page.text())
 			}

@@ -46,8 +46,9 @@ type Declaration struct {
 	Parked bool `json:"parked,omitempty"`
 	// Adopting is set from the first record until the existing rows are sorted out. Meanwhile nobody runs the receiver.
 	Adopting bool `json:"adopting,omitempty"`
-	// CatchingUp is set together with Adopting if the service has never run before.
-	CatchingUp bool `json:"catching_up,omitempty"`
+	// CatchingUp is set together with Adopting if the receiver gets earlier events too.
+	CatchingUp bool      `json:"catching_up,omitempty"`
+	Added      time.Time `json:"added,omitzero"` // when it was first recorded
 }
 
 // Receiver is a fact of ReceiverKind.

@@ -36,6 +36,22 @@ func TestOnlyAServicesFirstStartCatchesUp(t *testing.T) {
 		first.stop()
 		w.start("shop", w.receiver("mail"), w.receiver("later"))
 		w.wantRuns("")
+		w.start("shop", w.receiver("ledger", waybill.Options{Lane: "ledger"}))
+		w.wantRuns("shop/ledger:[1 2]")
+	})
+}
+
+func TestCatchingUpLeavesOutOldEventsAndOldServices(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.open("shop").fire(1)
+		time.Sleep(25 * time.Hour)
+		w.open("shop").fire(2)
+		first := w.start("shop", w.receiver("mail"))
+		w.wantRuns("shop/mail:[2]")
+		first.stop()
+		time.Sleep(2 * time.Hour)
+		w.start("shop", w.receiver("ledger"))
+		w.wantRuns("")
 	})
 }
 

@@ -1,12 +1,12 @@
 package registrar
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
@@ -43,9 +43,7 @@ func (h *HandOver) Receiver(ctx context.Context, name, to string) error {
 	fact, parked := current.Fact, h.Records.ParkedName(name, to)
 	fact.Service = to
 	if own := h.Records.Receiver(parked); own != nil && own.Parked {
-		declaration := own.Declaration
-		declaration.Parked, declaration.Adopting = false, false
-		fact.Value = owners.Encode(declaration)
+		fact.Value = unparked(own)
 	}
 	if err := owners.Write(ctx, h.DB, append(h.forget(parked), fact.Set(h.DB))...); err != nil {
 		return err
@@ -53,22 +51,52 @@ func (h *HandOver) Receiver(ctx context.Context, name, to string) error {
 	return h.unpark(ctx, parked, name, "")
 }
 
-// NewName gives a service's parked rows to the receiver that has replaced the one with the taken name.
+// NewName gives a service's parked rows to the receiver that replaces the one with the taken name. If that isn't deployed
+// yet, it is recorded, so that later events wait in line behind those rows.
+//
+// The service's tasks for a taken queue stay parked, because a program that isn't redeployed yet still means its own
+// queue. To end that, and to give them to the owner, newName has to be the same name.
 func (h *HandOver) NewName(ctx context.Context, name, service, newName string) error {
 	if _, err := h.owner(name); err != nil {
 		return err
 	}
-	if h.Records.Receiver(newName) == nil || h.Records.IsOthers(newName, service) {
+	parked, isQueue := h.Records.ParkedName(name, service), stored.AsynqQueue(name) != ""
+	if isQueue && newName == name {
+		if err := owners.Write(ctx, h.DB, h.forget(parked)...); err != nil {
+			return err
+		}
+		return h.unpark(ctx, parked, name, "")
+	}
+	changes, event := h.forget(parked), ""
+	if isQueue { // a task's event is named after its queue
+		changes, event = nil, newName
+	}
+	switch own := h.Records.Receiver(parked); {
+	case h.Records.IsOthers(newName, service):
+		return input.Errorf("%q belongs to the service %s: choose another name", stored.ShownName(newName), h.Records.Receiver(newName).Service)
+	case h.Records.Receiver(newName) != nil:
+	case own == nil || !own.Parked || isQueue:
 		return input.Errorf("the service %s doesn't run %q: correct the names, or deploy the new one first", service, stored.ShownName(newName))
+	default:
+		probe := waybill.NewRegistry(service)
+		probe.Add(waybill.Receiver{Key: newName, Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		if err := probe.Err(); err != nil {
+			return input.Errorf("%v", err)
+		}
+		fact := declared.Fact{Kind: owners.ReceiverKind, Name: newName, Service: service, Value: unparked(own)}
+		changes = append(changes, fact.Add(h.DB))
 	}
-	parked, event := h.Records.ParkedName(name, service), ""
-	if stored.AsynqQueue(name) != "" { // a task's event is named after its queue
-		event = newName
-	}
-	if err := owners.Write(ctx, h.DB, h.forget(parked)...); err != nil {
+	if err := owners.Write(ctx, h.DB, changes...); err != nil {
 		return err
 	}
 	return h.unpark(ctx, parked, newName, event)
+}
+
+// unparked returns the value of a parked record for a name that the service can run.
+func unparked(own *owners.Receiver) string {
+	declaration := own.Declaration
+	declaration.Parked, declaration.Adopting = false, false
+	return owners.Encode(declaration)
 }
 
 // Service makes two names one service. running are the receivers that running processes declare.
@@ -110,6 +138,22 @@ func (h *HandOver) Service(ctx context.Context, from, to string, running []strin
 			err = h.move(ctx, move[0], move[1], "")
 		}
 	}
+	if err != nil || h.Records.Same(from, to) {
+		return err
+	}
+	return h.catchUp(ctx, from, to)
+}
+
+// catchUp gives the receivers of a service the events that were fired under its new name before a worker had that name.
+func (h *HandOver) catchUp(ctx context.Context, from, to string) error {
+	newest, err := newestEvent(ctx, h.DB)
+	for _, own := range h.Records.Receivers {
+		if err == nil && own.Names != nil && !own.Parked && h.Records.Same(own.Service, from) {
+			var added int
+			added, err = catchUp(ctx, h.DB, own, to, newest)
+			h.Moved += added
+		}
+	}
 	return err
 }
 
@@ -147,20 +191,38 @@ func (h *HandOver) unpark(ctx context.Context, parked, to, event string) error {
 
 // move gives pending rows to another receiver. Unless event is empty, their events get that name.
 func (h *HandOver) move(ctx context.Context, from, to, event string) error {
-	sql := feature.SQL(h.DB)
+	type row struct {
+		id     int64
+		isTwin bool // a row from SQL goes to both services, but has to run once under one name
+	}
+	sql, receiver := feature.SQL(h.DB), ""
+	if name, isPlaceholder := stored.Subscriber(to); isPlaceholder {
+		receiver = name
+	}
 	for {
-		ids, err := sqldb.Find(ctx, h.DB, "find the waiting work", scan.One[int64], sql.movable,
-			named.Args{"from": from, "to": to, "limit": rowsAtOnce})
-		if err != nil || len(ids) == 0 {
-			return err
+		rows, err := sqldb.Find(ctx, h.DB, "find the waiting work", func(r scan.Row, w *row) error { return r.Scan(&w.id, &w.isTwin) },
+			sql.waiting, named.Args{"from": from, "to": to, "receiver": receiver, "limit": rowsAtOnce})
+		var ids, twins []int64
+		for _, w := range rows {
+			if w.isTwin {
+				twins = append(twins, w.id)
+			} else {
+				ids = append(ids, w.id)
+			}
 		}
-		if event != "" {
+		if err == nil && twins != nil {
+			err = h.DB.Write(ctx, sqldb.Exec(sql.drop, named.Args{"ids": twins}))
+		}
+		if err == nil && event != "" {
 			err = writeEach(ctx, h.DB, sql.renameEvents, event, ids)
 		}
-		if err := cmp.Or(err, writeEach(ctx, h.DB, sql.move, to, ids)); err != nil {
+		if err == nil {
+			err = writeEach(ctx, h.DB, sql.move, to, ids)
+		}
+		if err != nil {
 			return fmt.Errorf("move the waiting work to %s: %w", to, err)
 		}
-		if h.Moved += len(ids); len(ids) < rowsAtOnce {
+		if h.Moved += len(ids); len(rows) < rowsAtOnce {
 			return nil
 		}
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/schedule"
@@ -172,6 +175,88 @@ func TestARelayThatRunsOnceChangesNoRecord(t *testing.T) {
 			_, err = r.Once(w.Context(), 0)
 			w.must(err)
 			w.wantCount("declaration WHERE value LIKE '%mail.failed%'", 1)
+		}
+	})
+}
+
+func TestRenamingAServicePicksUpTheEventsOfAnAPIThatWentFirst(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("mail"))
+		w.open("store").fire(1, 2)
+		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 2)
+		w.wantRuns("shop/mail:[1 2]")
+		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 0)
+	})
+}
+
+func TestARowFromSQLRunsOnceAfterAHandOver(t *testing.T) {
+	inTown(t, func(w *town) {
+		shop := w.start("shop", w.receiver("mail"))
+		w.start("store", w.receiver("mail"), w.receiver("other"))
+		w.insert(1)
+		w.wantRuns("shop/mail:[1] store/other:[1]")
+		shop.stop()
+		w.insert(2)
+		w.wantRuns("store/other:[2]")
+		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 0)
+		w.wantRuns("store/mail:[2]")
+		w.wantProblems()
+	})
+}
+
+func TestANewNameKeepsTheOrder(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("crm"))
+		old, newName := w.start("billing", w.receiver("crm", byCustomer)), ops.HandOverRequest{Receiver: "crm", From: "billing", As: "crm2"}
+		old.fire(1, 2)
+		w.handOver(newName, 2)
+		old.fire(3)
+		old.stop()
+		deployed := w.open("billing", w.receiver("crm2", byCustomer))
+		deployed.fire(4)
+		deployed.run(w.db.Logger)
+		w.handOver(newName, 0)
+		deployed.fire(5)
+		if got := fmt.Sprint(w.takeRuns()); got != "map[billing/crm2:[1 2 3 4 5]]" {
+			w.Fatalf("the runs are %s", got)
+		}
+		w.wantProblems()
+	})
+}
+
+func TestAHandOverToAnUnknownServiceIsRefused(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("mail"))
+		_, err := ops.HandOver(w.Context(), w.tool, ops.HandOverRequest{Receiver: "mail", To: "biling"}, ops.Action{})
+		if !strings.Contains(fmt.Sprint(err), `no service named "biling"`) {
+			w.Fatal(err)
+		}
+	})
+}
+
+func TestTasksForATakenQueueStayParkedAfterItHasANewName(t *testing.T) {
+	inTown(t, func(w *town) {
+		serve := func(service, queue string) {
+			ctx, stop := context.WithCancel(w.Context())
+			defer stop()
+			name := stored.AsynqOutbox(queue)
+			registrar.New(w.open(service).Store, slog.New(slog.DiscardHandler), []*waybill.Receiver{{Key: name, Event: name}}).Start(ctx)
+		}
+		isParked := func() bool {
+			records, err := owners.Read(w.Context(), w.tool.Tables())
+			w.must(err)
+			return records.Parks(stored.AsynqOutbox("default"), "billing")
+		}
+		serve("shop", "default")
+		serve("billing", "default")
+		serve("billing", "invoices")
+		w.handOver(ops.HandOverRequest{Queue: "default", From: "billing", As: "invoices"}, 0)
+		if !isParked() {
+			w.Fatal("the shop would run the tasks of a program that isn't redeployed yet")
+		}
+		w.handOver(ops.HandOverRequest{Queue: "default", From: "billing", As: "default"}, 0)
+		if isParked() {
+			w.Fatal("billing can't enqueue to the shop's queue")
 		}
 	})
 }

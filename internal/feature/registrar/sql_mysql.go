@@ -12,15 +12,19 @@ SELECT id, COALESCE((SELECT service FROM waybill_event AS e WHERE e.id = d.event
  WHERE id IN (@ids)`,
 	unreceived: `
 SELECT id, name FROM waybill_event AS e
- WHERE id > @after AND service = @service AND suppressed IS NULL AND payload IS NOT NULL
+ WHERE id > @after AND service = @service AND recorded_at > @since
+   AND suppressed IS NULL AND payload IS NOT NULL
    AND (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
    AND (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
  ORDER BY id`,
-	movable: `
-SELECT id FROM waybill_delivery AS d
- WHERE receiver = @from AND status = 'pending'
-   AND (SELECT 1 FROM waybill_delivery AS o FORCE INDEX (by_event)
-         WHERE o.event_id = d.event_id AND o.receiver = @to AND o.target = d.target LIMIT 1) IS NULL
+	waiting: `
+SELECT id, COALESCE(
+       (SELECT 1 FROM waybill_delivery AS o FORCE INDEX (by_event) WHERE o.event_id = d.event_id
+           AND (o.receiver = @to AND o.target = d.target OR
+                o.receiver = @receiver AND d.target = '') LIMIT 1),
+       (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = d.event_id AND receiver = @receiver
+           AND d.target = '' LIMIT 1)) IS NOT NULL
+  FROM waybill_delivery AS d WHERE receiver = @from AND status = 'pending'
  ORDER BY available_at, id LIMIT @limit`,
 
 	move: `
@@ -33,6 +37,8 @@ UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET receiver = @to, available_at =
 INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, available_at, due_at)
 SELECT id, @to, '', ` + placeholderAttempts + `, ` + stored.MicrosOwnKey + `, recorded_at
   FROM waybill_event WHERE id IN (@ids) ORDER BY id`,
+	drop: `
+DELETE d FROM waybill_delivery AS d FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND status = 'pending'`,
 	renameEvents: `
 UPDATE waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = d.event_id
    SET e.name = @to WHERE d.id IN (@ids)`,

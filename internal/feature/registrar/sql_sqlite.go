@@ -15,15 +15,19 @@ SELECT id, COALESCE((SELECT service FROM waybill_event AS e WHERE e.id = d.event
  WHERE id IN (SELECT value FROM json_each(@ids))`,
 	unreceived: `
 SELECT id, name FROM waybill_event AS e
- WHERE id > @after AND service = @service AND suppressed IS NULL AND payload IS NOT NULL
+ WHERE id > @after AND service = @service AND recorded_at > @since
+   AND suppressed IS NULL AND payload IS NOT NULL
    AND (SELECT 1 FROM waybill_delivery WHERE event_id = e.id AND +receiver IN (@receiver, @to) LIMIT 1) IS NULL
    AND (SELECT 1 FROM waybill_history WHERE event_id = e.id AND +receiver IN (@receiver, @to) LIMIT 1) IS NULL
  ORDER BY id`,
-	movable: `
-SELECT id FROM waybill_delivery AS d
- WHERE receiver = @from AND status = 'pending'
-   AND (SELECT 1 FROM waybill_delivery AS o
-         WHERE o.event_id = d.event_id AND o.receiver = @to AND o.target_digest = d.target_digest LIMIT 1) IS NULL
+	waiting: `
+SELECT id, COALESCE(
+       (SELECT 1 FROM waybill_delivery AS o WHERE o.event_id = d.event_id
+           AND (+o.receiver = @to AND o.target_digest = d.target_digest OR
+                +o.receiver = @receiver AND d.target = '') LIMIT 1),
+       (SELECT 1 FROM waybill_history WHERE event_id = d.event_id AND +receiver = @receiver
+           AND d.target = '' LIMIT 1)) IS NOT NULL
+  FROM waybill_delivery AS d WHERE receiver = @from AND status = 'pending'
  ORDER BY available_at, id LIMIT @limit`,
 
 	move: `
@@ -38,6 +42,8 @@ SELECT id, @to, '', ` + digestOfNoTarget + `,
        ` + placeholderAttempts + `, ` + stored.MicrosOwnKey + `, recorded_at
   FROM waybill_event WHERE id IN (SELECT value FROM json_each(@ids)) ORDER BY id
     ON CONFLICT DO NOTHING`,
+	drop: `
+DELETE FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) AND status = 'pending'`,
 	renameEvents: `
 UPDATE waybill_event SET name = @to
  WHERE id IN (SELECT event_id FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)))`,

@@ -52,15 +52,27 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 		f.What += "; " + words.Count(r.Unplanned, "event is", "events are") + " waiting"
 	}
 	for i, c := range collisions {
-		advice := "Give it a new name in " + c.Service + ", or give that service its own namespace."
-		if !c.IsSchedule {
-			advice += " After you have deployed a new name, move the waiting work with `" + c.MoveTo("NEW_NAME") + "`."
+		advice := "If the two services have only chosen the same name, give it a new one in " + c.Service +
+			", or give that service its own namespace."
+		noun, name := c.Noun()
+		switch noun {
+		case "receiver":
+			advice += " Run `" + c.MoveTo("NEW_NAME") + "` before and after you deploy the new name."
+		case "queue":
+			advice += " After you have deployed the new name, move the waiting tasks with `" + c.MoveTo("NEW_NAME") + "`."
 		}
 		found[i].Details = []string{advice}
+		if len(found[i].Receivers) > 0 && noun == "receiver" {
+			found[i].Details = append(found[i].Details,
+				"If you have deleted it in "+c.Service+", discard the waiting events with `"+unsubscribe(found[i].Receivers[0])+"`.")
+		}
+		moving := "If the code has moved to " + c.Service + ", take the name away from " + c.Owner
+		if noun == "receiver" {
+			moving += ", whose later events it only gets with Subscribe"
+		}
 		found[i].Otherwise = "If " + c.Service + " is the new name of the service " + c.Owner + ", run `" + c.Rename() + "`"
-		found[i].Remedy = Remedy{"Nothing is lost. If the name should move to " + c.Service + ", hand it over:", c.HandOver()}
+		found[i].Remedy = Remedy{moving + ":", c.HandOver()}
 		if !s.Owners.StillCollides(c) { // a transaction was open during the hand-over
-			noun, name := c.Noun()
 			found[i].What = "work for the " + noun + " " + name + " is still waiting from before its hand-over"
 			found[i].Details, found[i].Otherwise, found[i].Remedy.Advice = nil, "", "Repeat the hand-over:"
 		}
