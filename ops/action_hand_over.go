@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/owners"
@@ -55,26 +57,36 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 			services = append(services, process.Queue.Service)
 		}
 	}
+	var h registrar.HandOver
 	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
-		h := registrar.HandOver{DB: in.Tables().Searching()}
+		h = registrar.HandOver{DB: in.Tables().Searching()}
 		if h.Records, err = owners.Read(ctx, h.DB); err == nil {
 			err = request.apply(ctx, &h, running, append(h.Records.Services(), services...))
 		}
-		moved = h.Moved
-		return &recorded{Action: "hand-over", Filter: request, Events: int64(moved)}, err
+		return &recorded{Action: "hand-over", Filter: request, Events: int64(h.Moved)}, err
 	})
+	if err == nil && request.renamesService() && !request.Undo && !action.DryRun && clock.Sleep(ctx, firesInFlight) {
+		h.DB = st.Tables().Searching()
+		err = h.CatchUp(ctx, request.From, request.To)
+	}
 	if err != nil {
 		return 0, fmt.Errorf("hand over: %w", err)
 	}
-	return moved, nil
+	return h.Moved, nil
+}
+
+// firesInFlight is how long a renaming waits for the events that have just missed it. A repeat picks up any later ones.
+const firesInFlight = time.Second
+
+func (r HandOverRequest) renamesService() bool {
+	return cmp.Or(r.Receiver, r.Queue, r.Schedule, r.As) == "" && r.From != "" && r.To != "" && r.From != r.To
 }
 
 func (r HandOverRequest) check() error {
 	names := slices.DeleteFunc([]string{r.Receiver, r.Queue, r.Schedule}, func(name string) bool { return name == "" })
-	renamesService := len(names) == 0 && r.From != "" && r.To != "" && r.From != r.To && r.As == ""
 	movesName := len(names) == 1 && r.From == "" && r.To != "" && r.As == "" && !r.Undo
 	movesWork := len(names) == 1 && r.Schedule == "" && r.From != "" && r.To == "" && r.As != "" && !r.Undo
-	if !renamesService && !movesName && !movesWork {
+	if !r.renamesService() && !movesName && !movesWork {
 		return input.Errorf("give one name with --to, a receiver or a queue with --from and --as, or only --from and --to")
 	}
 	if err := cmp.Or(waybill.NewRegistry(r.From).Err(), waybill.NewRegistry(r.To).Err()); err != nil {

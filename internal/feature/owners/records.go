@@ -49,6 +49,10 @@ type Declaration struct {
 	// CatchingUp is set together with Adopting if the receiver gets earlier events too.
 	CatchingUp bool      `json:"catching_up,omitempty"`
 	Added      time.Time `json:"added,omitzero"` // when it was first recorded
+	// Replaces is the taken name whose parked work a hand-over has given to this one. With Reserved, no process has declared
+	// this name since, so it may be a typo.
+	Replaces string `json:"replaces,omitempty"`
+	Reserved bool   `json:"reserved,omitempty"`
 }
 
 // Receiver is a fact of ReceiverKind.

@@ -41,6 +41,18 @@ func TestOnlyAServicesFirstStartCatchesUp(t *testing.T) {
 	})
 }
 
+func TestCatchingUpFindsAnEventThatCommitsLate(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.open("shop").fire(1)
+		w.db.Exec(`UPDATE #event SET service = 'hidden'`) // as if its transaction were open
+		w.start("shop", w.receiver("mail"))
+		time.Sleep(30 * time.Second)
+		w.db.Exec(`UPDATE #event SET service = 'shop'`)
+		time.Sleep(time.Minute)
+		w.wantRuns("shop/mail:[1]")
+	})
+}
+
 func TestCatchingUpLeavesOutOldEventsAndOldServices(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.open("shop").fire(1)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -14,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
 // HandOver is one change by an operator. Its tables work in a transaction. Every change can be repeated, which moves the
@@ -22,6 +24,8 @@ type HandOver struct {
 	DB      sqldb.Tables
 	Records *owners.Records
 	Moved   int // rows that had been parked
+
+	twins int
 }
 
 // Schedule gives a schedule's name to a service.
@@ -43,7 +47,7 @@ func (h *HandOver) Receiver(ctx context.Context, name, to string) error {
 	fact, parked := current.Fact, h.Records.ParkedName(name, to)
 	fact.Service = to
 	if own := h.Records.Receiver(parked); own != nil && own.Parked {
-		fact.Value = unparked(own)
+		fact.Value = owners.Encode(unparked(own))
 	}
 	if err := owners.Write(ctx, h.DB, append(h.forget(parked), fact.Set(h.DB))...); err != nil {
 		return err
@@ -61,48 +65,86 @@ func (h *HandOver) NewName(ctx context.Context, name, service, newName string) e
 		return err
 	}
 	parked, isQueue := h.Records.ParkedName(name, service), stored.AsynqQueue(name) != ""
-	if isQueue && newName == name {
+	switch {
+	case !slices.Contains(h.Records.Services(), service):
+		return h.unknown(service)
+	case isQueue && newName == name:
 		if err := owners.Write(ctx, h.DB, h.forget(parked)...); err != nil {
 			return err
 		}
 		return h.unpark(ctx, parked, name, "")
-	}
-	changes, event := h.forget(parked), ""
-	if isQueue { // a task's event is named after its queue
-		changes, event = nil, newName
-	}
-	switch own := h.Records.Receiver(parked); {
 	case h.Records.IsOthers(newName, service):
 		return input.Errorf("%q belongs to the service %s: choose another name", stored.ShownName(newName), h.Records.Receiver(newName).Service)
-	case h.Records.Receiver(newName) != nil:
-	case own == nil || !own.Parked || isQueue:
-		return input.Errorf("the service %s doesn't run %q: correct the names, or deploy the new one first", service, stored.ShownName(newName))
+	case isQueue && h.Records.Receiver(newName) != nil:
+		return h.unpark(ctx, parked, newName, newName) // a task's event is named after its queue
+	case isQueue:
+		return input.Errorf("the service %s doesn't serve %q: correct the names, or deploy the new one first", service, stored.ShownName(newName))
+	}
+	return h.replace(ctx, name, service, newName)
+}
+
+// replace is NewName for a receiver. It also corrects an earlier hand-over to a name that nobody has deployed.
+func (h *HandOver) replace(ctx context.Context, name, service, newName string) error {
+	var sources []*owners.Receiver
+	var changes []sqldb.Statement
+	for _, r := range h.Records.Receivers {
+		if r.Reserved && r.Replaces == name && r.Name != newName && h.Records.Same(r.Service, service) {
+			sources, changes = append(sources, r), append(changes, r.Update(h.DB, owners.Encode(owners.Declaration{})))
+		}
+	}
+	parked := h.Records.ParkedName(name, service)
+	if own := h.Records.Receiver(parked); own != nil && own.Parked {
+		sources = append(sources, own)
+	}
+	target, declaration := h.Records.Receiver(newName), owners.Declaration{}
+	switch {
+	case target != nil && target.Lane != "":
+		declaration = target.Declaration
+	case len(sources) == 0:
+		return input.Errorf("the service %s doesn't run %q: correct the names, or deploy the new one first", service, newName)
 	default:
 		probe := waybill.NewRegistry(service)
 		probe.Add(waybill.Receiver{Key: newName, Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		if err := probe.Err(); err != nil {
 			return input.Errorf("%v", err)
 		}
-		fact := declared.Fact{Kind: owners.ReceiverKind, Name: newName, Service: service, Value: unparked(own)}
-		changes = append(changes, fact.Add(h.DB))
+		declaration = unparked(sources[0])
+		declaration.Reserved = true
 	}
-	if err := owners.Write(ctx, h.DB, changes...); err != nil {
-		return err
+	isKnownReplacement := declaration.Reserved || declaration.Replaces == name
+	declaration.Replaces = name
+	fact := declared.Fact{Kind: owners.ReceiverKind, Name: newName, Service: service, Value: owners.Encode(declaration)}
+	err := owners.Write(ctx, h.DB, slices.Concat(changes, h.forget(parked), []sqldb.Statement{fact.Set(h.DB)})...)
+	for _, typo := range sources {
+		if err == nil && typo.Reserved {
+			err = h.unpark(ctx, typo.Name, newName, "")
+		}
 	}
-	return h.unpark(ctx, parked, newName, event)
+	if err == nil {
+		err = h.unpark(ctx, parked, newName, "")
+	}
+	if err == nil && h.Moved == 0 && h.twins > 0 && !isKnownReplacement {
+		return input.Errorf("%s has already got all the waiting events itself: name the receiver that replaces %s, "+
+			"or discard them with `bridge unsubscribe %s`", newName, name, escape.Shell(parked))
+	}
+	return err
 }
 
-// unparked returns the value of a parked record for a name that the service can run.
-func unparked(own *owners.Receiver) string {
+func (h *HandOver) unknown(service string) error {
+	return input.NotFoundf("no service named %q has recorded anything: use one of %s", service, strings.Join(h.Records.Services(), ", "))
+}
+
+// unparked returns the declaration of a parked record for a name that the service can run.
+func unparked(own *owners.Receiver) owners.Declaration {
 	declaration := own.Declaration
 	declaration.Parked, declaration.Adopting = false, false
-	return owners.Encode(declaration)
+	return declaration
 }
 
 // Service makes two names one service. running are the receivers that running processes declare.
 func (h *HandOver) Service(ctx context.Context, from, to string, running []string) error {
 	if !slices.Contains(h.Records.Services(), from) {
-		return input.NotFoundf("no service named %q has recorded anything: use one of %s", from, strings.Join(h.Records.Services(), ", "))
+		return h.unknown(from)
 	}
 	first, names := h.Records.First(from), slices.Concat(h.Records.NamesOf(from), h.Records.NamesOf(to))
 	var changes []sqldb.Statement
@@ -138,23 +180,27 @@ func (h *HandOver) Service(ctx context.Context, from, to string, running []strin
 			err = h.move(ctx, move[0], move[1], "")
 		}
 	}
-	if err != nil || h.Records.Same(from, to) {
+	if err != nil {
 		return err
 	}
-	return h.catchUp(ctx, from, to)
+	return h.CatchUp(ctx, from, to)
 }
 
-// catchUp gives the receivers of a service the events that were fired under its new name before a worker had that name.
-func (h *HandOver) catchUp(ctx context.Context, from, to string) error {
-	newest, err := newestEvent(ctx, h.DB)
+// CatchUp gives the receivers of a service the events that were fired under its new name before the two were one. If workers
+// have run under that name, they have seen to those events.
+func (h *HandOver) CatchUp(ctx context.Context, from, to string) error {
+	if slices.ContainsFunc(h.Records.Receivers, func(r *owners.Receiver) bool { return r.Service == to }) {
+		return nil
+	}
 	for _, own := range h.Records.Receivers {
-		if err == nil && own.Names != nil && !own.Parked && h.Records.Same(own.Service, from) {
-			var added int
-			added, err = catchUp(ctx, h.DB, own, to, newest)
-			h.Moved += added
+		if own.Names != nil && !own.Parked && h.Records.Same(own.Service, from) {
+			added, err := catchUp(ctx, h.DB, own, to, own.Added, time.Now().Add(time.Hour))
+			if h.Moved += added; err != nil {
+				return err
+			}
 		}
 	}
-	return err
+	return nil
 }
 
 // Separate undoes Service. The names that each has recorded stay with it.
@@ -222,7 +268,7 @@ func (h *HandOver) move(ctx context.Context, from, to, event string) error {
 		if err != nil {
 			return fmt.Errorf("move the waiting work to %s: %w", to, err)
 		}
-		if h.Moved += len(ids); len(rows) < rowsAtOnce {
+		if h.Moved, h.twins = h.Moved+len(ids), h.twins+len(twins); len(rows) < rowsAtOnce {
 			return nil
 		}
 	}

@@ -185,7 +185,9 @@ func TestRenamingAServicePicksUpTheEventsOfAnAPIThatWentFirst(t *testing.T) {
 		w.open("store").fire(1, 2)
 		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 2)
 		w.wantRuns("shop/mail:[1 2]")
-		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 0)
+		w.db.Exec(`DELETE FROM #history WHERE event_id = 2`) // as if its transaction had still been open
+		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 1)
+		w.wantRuns("shop/mail:[2]")
 	})
 }
 
@@ -209,6 +211,7 @@ func TestANewNameKeepsTheOrder(t *testing.T) {
 		w.start("shop", w.receiver("crm"))
 		old, newName := w.start("billing", w.receiver("crm", byCustomer)), ops.HandOverRequest{Receiver: "crm", From: "billing", As: "crm2"}
 		old.fire(1, 2)
+		w.handOver(ops.HandOverRequest{Receiver: "crm", From: "billing", As: "typo"}, 2)
 		w.handOver(newName, 2)
 		old.fire(3)
 		old.stop()
@@ -258,5 +261,27 @@ func TestTasksForATakenQueueStayParkedAfterItHasANewName(t *testing.T) {
 		if isParked() {
 			w.Fatal("billing can't enqueue to the shop's queue")
 		}
+	})
+}
+
+func TestWaitingWorkIsNotGivenToAReceiverThatHasHadIt(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("mail"))
+		w.start("billing", w.receiver("mail"), w.receiver("invoice")).fire(1)
+		w.wantRuns("billing/invoice:[1]")
+		_, err := ops.HandOver(w.Context(), w.tool, ops.HandOverRequest{Receiver: "mail", From: "billing", As: "invoice"}, ops.Action{})
+		if !strings.Contains(fmt.Sprint(err), "has already got") {
+			w.Fatal(err)
+		}
+		w.wantCount("delivery", 1)
+	})
+}
+
+func TestMergingTwoServicesRunsNoEarlierEvents(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("mail"))
+		w.start("billing", w.receiver("invoice")).fire(1)
+		w.handOver(ops.HandOverRequest{From: "shop", To: "billing"}, 0)
+		w.wantRuns("billing/invoice:[1]")
 	})
 }

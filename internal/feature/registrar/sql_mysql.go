@@ -11,7 +11,7 @@ SELECT d.id, e.service FROM waybill_event AS e STRAIGHT_JOIN waybill_delivery AS
 SELECT id, COALESCE((SELECT service FROM waybill_event AS e WHERE e.id = d.event_id), '') FROM waybill_delivery AS d
  WHERE id IN (@ids)`,
 	unreceived: `
-SELECT id, name FROM waybill_event AS e
+SELECT id, name, recorded_at FROM waybill_event AS e
  WHERE id > @after AND service = @service AND recorded_at > @since
    AND suppressed IS NULL AND payload IS NOT NULL
    AND (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
