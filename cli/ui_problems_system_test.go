@@ -205,7 +205,8 @@ func (v *visit) press(button browser.Link) {
 
 // followText does what the text of a problem without such a button says.
 func (v *visit) followText() {
-	if i := slices.IndexFunc(v.incident.Advice, changesByStatus); i >= 0 {
+	isReadingFix := func(a incidents.Advice) bool { return a.Shows != "" && a.From == "" && begins(v.shop.Problem().Fix, a) }
+	if i := slices.IndexFunc(v.incident.Advice, changesByStatus); i >= 0 && !slices.ContainsFunc(v.incident.Advice, isReadingFix) {
 		fix := forPSQL(v.shop.Problem().Fix, v.shop.URL) // the dashboard leaves the URL to the operator
 		v.change(fix, v.incident.Advice[i])
 	} else {

@@ -14,8 +14,10 @@ func TestButtonsOfMissedEvents(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.work()
 		time.Sleep(10 * time.Second)
-		miss := func() answer { // as if a program without mail.receipt had fired
-			const lose = `DELETE FROM waybill_delivery WHERE receiver = 'mail.receipt'`
+		miss := func() answer { // as 0.14.0 reports an event from a program without mail.receipt
+			const lose = `DELETE FROM waybill_delivery WHERE receiver = 'mail.receipt';
+				INSERT INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+				SELECT 'mail.receipt', 'missed', id, name, recorded_at, true FROM waybill_event ORDER BY id DESC LIMIT 1`
 			tx, err := b.store.DB().BeginTx(b.t.Context(), nil)
 			if err == nil {
 				_, err = b.store.WithTx(tx).FireAll(b.t.Context(), order)

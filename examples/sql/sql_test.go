@@ -161,7 +161,7 @@ func TestGrantsOfTheManual(t *testing.T) {
 		psql(t, roleURL, "-c", insert+" RETURNING *")
 	})
 	psql(t, roleURL, "-c", `DO $$ BEGIN ASSERT NOT EXISTS (SELECT FROM pg_class WHERE relnamespace = 'waybill'::regnamespace
-		AND relkind = 'r' AND relname NOT IN ('subscription', 'incoming')
+		AND relkind = 'r' AND relname NOT IN ('subscription', 'declaration', 'incoming')
 		AND has_table_privilege(oid, 'SELECT, UPDATE, DELETE')); END $$`)
 
 	narrow, narrowURL := services.PostgresRole(t, url)

@@ -73,7 +73,7 @@ func (c Collision) HandOver() string {
 // MoveTo returns the command that gives the service's waiting work to its new name.
 func (c Collision) MoveTo(newName string) string {
 	noun, name := c.Noun()
-	return fmt.Sprintf("bridge hand-over --%s %s --from %s --as %s", noun, escape.Shell(name), c.Service, newName)
+	return fmt.Sprintf("bridge hand-over --from %s --%s %s --as %s", c.Service, noun, escape.Shell(name), newName)
 }
 
 // Rename returns the command for the case that both names are one service's.

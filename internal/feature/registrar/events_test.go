@@ -3,6 +3,7 @@ package registrar_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,26 @@ func TestOnlyAServicesFirstStartCatchesUp(t *testing.T) {
 		w.wantRuns("")
 		w.start("shop", w.receiver("ledger", waybill.Options{Lane: "ledger"}))
 		w.wantRuns("shop/ledger:[1 2]")
+	})
+}
+
+func TestCatchingUpDoesNotAskForTargetsTwice(t *testing.T) {
+	inTown(t, func(w *town) {
+		hooks := func(signedUp int) declaration {
+			return func(reg *waybill.Registry) {
+				targets := func(_ context.Context, e *waybill.Event) (all []waybill.Target, _ error) {
+					if strings.Contains(string(e.Payload), fmt.Sprint(`"N":`, signedUp)) {
+						all = append(all, waybill.Target{Name: "acme"})
+					}
+					return all, nil
+				}
+				reg.Add(waybill.Receiver{Key: "hook", Event: "order.placed", Targets: targets, Run: func(context.Context, *waybill.Delivery) error { return nil }})
+			}
+		}
+		w.open("shop", hooks(1)).fire(1, 2)
+		w.start("shop", hooks(2))
+		time.Sleep(2 * time.Minute)
+		w.wantCount("history WHERE outcome = 'succeeded'", 1)
 	})
 }
 

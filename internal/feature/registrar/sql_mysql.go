@@ -17,6 +17,10 @@ SELECT id, name, recorded_at FROM waybill_event AS e
    AND (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
    AND (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
  ORDER BY id`,
+	received: `
+SELECT id FROM (SELECT id FROM waybill_event ORDER BY id DESC LIMIT @newest) AS e
+ WHERE (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id AND receiver = @receiver LIMIT 1) IS NOT NULL
+    OR (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id AND receiver = @receiver LIMIT 1) IS NOT NULL LIMIT 1`,
 	waiting: `
 SELECT id, COALESCE(
        (SELECT 1 FROM waybill_delivery AS o FORCE INDEX (by_event) WHERE o.event_id = d.event_id

@@ -229,7 +229,7 @@ func TestIncidentNotArrived(t *testing.T) {
 }
 
 // The program that fires events has an old receivers file, without search.index.
-func TestIncidentReceiverMissed(t *testing.T) {
+func TestAnOldReceiversFileIsNoIncident(t *testing.T) {
 	t.Parallel()
 	i := newIncident(t)
 	i.starts()
@@ -238,9 +238,6 @@ func TestIncidentReceiverMissed(t *testing.T) {
 	old := i.file(string(file[:strings.Index(string(file), "  - {key: search.index")]))
 	i.types("bridge fire order.placed --receivers " + old + ` --payload '{"id": 4701}'`)
 	i.fired++
-	problem := i.names("missed", "search.index")
-	i.types("bridge list")
-	i.follows(problem.Fix)
 	i.recovers()
 }
 

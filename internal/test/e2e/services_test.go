@@ -266,8 +266,7 @@ func (b *postingsBundle) keepPostingFromSQL(random *rand.Rand) (stop func()) {
 	return stop
 }
 
-// This is the control. Without Subscribe, a receiver gets no event of the other service. A tool that has only the store
-// shows that after both have stopped, until a replay has created the deliveries.
+// This is the control. Without Subscribe, a receiver gets no event of the other service.
 func TestServicesWithoutSubscriptions(t *testing.T) {
 	t.Parallel()
 	for _, kind := range stores.Kinds() {
@@ -280,51 +279,12 @@ func TestServicesWithoutSubscriptions(t *testing.T) {
 			b.awaitPostings("stock")
 			b.stop(stock)
 
-			running := b.startService(mail)
-			poll.Until(t, "status to count the missed events", func() bool {
-				time.Sleep(500 * time.Millisecond) // each look is a process
-				return b.missedEvents() == b.total("stock")
-			})
-			b.stop(running)
+			b.run("service", "relay", "--once", "--lane", "mail", "--backend", "local:")
 			for key, numbers := range b.arrivals() {
 				if key.receiver == "mail.plain" {
 					t.Errorf("mail got the postings %v without Subscribe", numbers)
 				}
 			}
-			if got, want := b.missedEvents(), b.total("stock"); got != want {
-				t.Errorf("after the stop, status names %d missed events, want %d", got, want)
-			}
-
-			b.run("service", "replay", "--receiver", "mail.plain", "--yes")
-			b.run("service", "relay", "--once", "--lane", "mail", "--backend", "local:")
-			b.expect(map[string]expectation{"mail.plain": {}})
-			if got := b.missedEvents(); got != 0 {
-				t.Errorf("after the replay, status names %d missed events", got)
-			}
 		})
 	}
-}
-
-// missedEvents returns the count in the status of a program without receivers.
-func (b *postingsBundle) missedEvents() int {
-	b.Helper()
-	p := b.start("bridge", "status", "--json")
-	if !p.Wait(time.Minute) {
-		b.Fatal("status still runs after a minute")
-	}
-	var status struct {
-		Problems []struct {
-			Kind       string
-			Deliveries int
-		}
-	}
-	if err := json.Unmarshal([]byte(p.Output()), &status); err != nil {
-		b.Fatalf("%v: %s", err, p.Log())
-	}
-	for _, problem := range status.Problems {
-		if problem.Kind == "missed" {
-			return problem.Deliveries
-		}
-	}
-	return 0
 }
