@@ -279,6 +279,7 @@ func TestServicesWithoutSubscriptions(t *testing.T) {
 			b.awaitPostings("stock")
 			b.stop(stock)
 
+			b.stop(b.startService(mail))
 			b.run("service", "relay", "--once", "--lane", "mail", "--backend", "local:")
 			for key, numbers := range b.arrivals() {
 				if key.receiver == "mail.plain" {
