@@ -190,7 +190,7 @@ func TestSubscriptionsAndDueTimesBesideTheOtherRelease(t *testing.T) {
 		subscriber := b.newService("billing", ofSubscriber,
 			"receivers: [{key: subscriber, event: entry.made, http: URL/subscriber, subscribe: true, flow: {by: Key, ordered: true}}]", d)
 		stop := subscriber.start("run")
-		poll.Until(b, "the subscription exists", func() bool { return b.query("SELECT receiver FROM new.subscription") != nil })
+		poll.Until(b, "the subscription exists", func() bool { return b.query("SELECT lane FROM new.subscription WHERE NOT ended") != nil })
 		stop()
 
 		producer.do("fire other --payload {}")

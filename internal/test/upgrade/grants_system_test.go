@@ -131,11 +131,11 @@ func (b *testBundle) userWithTableGrants() (name, url string) {
 }
 
 // Programs often call Migrate when they start, even if another user owns the tables. In MySQL, this user doesn't get any
-// grant on the tables that the migration adds, and must be able to deliver without them.
+// grant on the tables that the migration adds, and must be able to deliver with only the one that the changelog asks for.
 func TestUserWhoMayNotMigrate(t *testing.T) {
 	onOlderTables(t, func(b *testBundle) {
 		owner := b.options.URL
-		_, user := b.userWithTableGrants()
+		name, user := b.userWithTableGrants()
 		isFormat1 := b.inspect().Format == 1
 		rows, definitions := b.allRows(), b.definitions()
 		b.options.URL = user
@@ -148,6 +148,8 @@ func TestUserWhoMayNotMigrate(t *testing.T) {
 		b.migrate()
 		if isFormat1 { // its migration replaces the tables, and their grants with them
 			_, user = b.userWithTableGrants()
+		} else if b.kind == "mysql" {
+			b.exec("GRANT SELECT, INSERT, UPDATE, DELETE ON waybill_declaration TO " + name)
 		}
 		b.options.URL = user
 		b.equal("the user's migration has changed something", b.migrate(), false)
@@ -212,8 +214,8 @@ func TestStep11ExtendsTheGrantsOfEachRole(t *testing.T) {
 		"SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA waybill": "DELETE INSERT SELECT UPDATE",
 		"SELECT ON ALL TABLES IN SCHEMA waybill":                         "SELECT",
 		"DELETE ON new.history":                                          "INSERT SELECT",
-		"INSERT, UPDATE (unique_key_2) ON new.delivery":                  "",
-		"INSERT ON new.incoming":                                         "",
+		"INSERT, UPDATE (unique_key_2) ON new.delivery":                  "SELECT",
+		"INSERT ON new.incoming":                                         "SELECT",
 	} {
 		role, _ := services.PostgresRole(t, b.source)
 		b.exec("GRANT " + grants + " TO " + role)
