@@ -39,6 +39,7 @@ type Known struct {
 	confirmedAt time.Time // zero if the revision is known to have changed
 	watchers    map[clock.Signal]bool
 	affirmed    map[string]bool
+	turn        chan struct{}
 }
 
 // Of returns the Known of a store.
@@ -51,6 +52,22 @@ func (k *Known) Records() *Records { return cmp.Or(k.records.Load(), none) }
 
 // IsRead reports whether the store has read the records.
 func (k *Known) IsRead() bool { return k.records.Load() != nil }
+
+// TakeTurn waits until no other caller is comparing or changing the records.
+func (k *Known) TakeTurn(ctx context.Context) (leave func(), err error) {
+	k.mu.Lock()
+	if k.turn == nil {
+		k.turn = make(chan struct{}, 1)
+	}
+	turn := k.turn
+	k.mu.Unlock()
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
 
 // MayRun is Records.Runs, except that it is false while the store still has to read the records.
 func (k *Known) MayRun(reg *waybill.Registry, receiver *waybill.Receiver) bool {

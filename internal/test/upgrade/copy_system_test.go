@@ -190,6 +190,7 @@ func TestCopyWithoutAnEvent(t *testing.T) {
 		_, err := st.FireAll(b.Context(), newEvent, newEvent)
 		b.must(err)
 		b.exec("UPDATE new.delivery SET event_id = 99 WHERE id = 1")
+		b.exec("DELETE FROM new.event WHERE id = 1")
 		b.runUntil(st, func() bool { return b.count(st, waybill.Succeeded)+b.count(st, waybill.Failed) == 2 })
 		b.equal("runs", b.ran, []string{"new 1"})
 		failed, err := st.Deliveries(b.Context(), store.Filter{Status: waybill.Failed})
