@@ -41,7 +41,7 @@ func TestDismissUnmatchedRows(t *testing.T) {
 			b.succeeds("relay", "--once", "--all-lanes")
 		}
 		insert()
-		b.outputHas("status", "1 incoming row named order.palced", "bridge replay --all-receivers --event-name order.palced")
+		b.outputHas("status", "1 event named order.palced", "bridge replay --all-receivers --event-name order.palced")
 		b.fails(2, []string{"only for unmatched"}, "dismiss", "missed", "--always")
 		b.outputHas("dismiss unmatched --event-name page.viewed --always", "dismissed: 1")
 		insert()

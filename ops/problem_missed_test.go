@@ -1,8 +1,10 @@
 package ops_test
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/missed"
@@ -77,7 +79,9 @@ func TestMissedEventsThatArePrunedStayAProblem(t *testing.T) {
 		b.want("missed_pruned crm 2") // the receiver may be removed
 		b.fire(b.tool, "order.placed", 1)
 		b.check(worker)
-		missed.Plug.StoreService(plug.Relay{Store: worker}).Run(b.Context())
+		start, stop := context.WithTimeout(b.Context(), time.Second)
+		defer stop()
+		missed.Plug.StoreService(plug.Relay{Store: worker}).Run(start)
 		problems := b.want("missed crm 1", "missed_pruned crm 5")
 		equal(b, "the command", problems[1].Fix, "bridge dismiss missed_pruned --receiver crm")
 		b.dismiss("missed_pruned", "crm", byAnn, 5)

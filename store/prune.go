@@ -21,6 +21,10 @@ type PruneRequest struct {
 	// 100 years or more keeps them all, even those with their own retention.
 	Keep  time.Duration
 	Keeps map[string]time.Duration
+	// KeepFailures also keeps an event for as long as one of its deliveries is failed, and has no delivered failure event.
+	// That doesn't apply to events with their own retention, or to those of the Declared services.
+	KeepFailures bool
+	Declared     []string
 
 	After int64 // only events with larger ids
 	Limit int   // how many events to look at; defaults to 1000, and a store may look at fewer
@@ -35,6 +39,11 @@ type PruneRequest struct {
 
 // KeepOf returns the time for the events of a service.
 func (p PruneRequest) KeepOf(service string) time.Duration { return cmp.Or(p.Keeps[service], p.Keep) }
+
+// KeepsFailuresOf reports whether KeepFailures applies to a service.
+func (p PruneRequest) KeepsFailuresOf(service string) bool {
+	return p.KeepFailures && !slices.Contains(p.Declared, service)
+}
 
 // Check refuses what would delete everything by mistake.
 func (p PruneRequest) Check() error {

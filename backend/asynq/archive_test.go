@@ -234,6 +234,27 @@ func TestArchivedCopyIsDeletedWithItsEvent(t *testing.T) {
 	})
 }
 
+func TestAKeptFailureLeavesTheArchiveAndCanStillBeRetried(t *testing.T) {
+	t.Parallel()
+	inspectStores(t, func(b *inspectBundle) {
+		b.start()
+		b.record("skip", "failed")
+		b.work()
+		time.Sleep(2 * time.Second)
+		_, err := b.store.Prune(b.Context(), store.PruneRequest{Keep: time.Second, KeepFailures: true})
+		b.ok(err)
+		time.Sleep(61 * time.Second)
+		if got := b.inRedis(); len(got) != 0 || b.deliveryOf("failed").Status != waybill.Failed {
+			b.Fatalf("Redis has %q, and the task is %s", got, b.deliveryOf("failed").Status)
+		}
+		b.ok(b.inspector.RunTask(b.queue, "failed"))
+		b.work()
+		if got := b.inRedis(); !slices.Equal(got, []string{"failed"}) {
+			b.Errorf("after it has failed again, Redis has %q", got)
+		}
+	})
+}
+
 // docs/retention.md advises Asynq's own DeleteTask for the copies that outlast their events.
 func TestAsynqDeletesCopiesThatOutlastTheirEvents(t *testing.T) {
 	t.Parallel()

@@ -44,7 +44,9 @@ func (s *step) takeKeys(plans []*waybill.Plan) (holder []int64, err error) {
 		return nil, err
 	}
 	for _, key := range keys {
-		if event, found := inUse[key]; found {
+		if event, found := inUse[key]; found && key.Place == dedupeKey {
+			return port.Refuse(s.dedupe.plans[key.Text], event, s.dedupe.names[key.Text])
+		} else if found {
 			return []int64{event}, key.InUse()
 		}
 	}

@@ -16,11 +16,12 @@ import (
 type dedupeKeys struct {
 	records *owners.Records
 	plans   map[string]*waybill.Plan // by dedupe key
+	names   map[string]string        // of the earlier events with those keys
 	stored  map[string]string        // the text to store for those that another service's event has
 }
 
 func newDedupeKeys(records *owners.Records, plans []*waybill.Plan) *dedupeKeys {
-	k := &dedupeKeys{records: records, plans: map[string]*waybill.Plan{}, stored: map[string]string{}}
+	k := &dedupeKeys{records: records, plans: map[string]*waybill.Plan{}, names: map[string]string{}, stored: map[string]string{}}
 	for _, plan := range plans {
 		k.plans[plan.DedupeKey] = plan
 	}
@@ -32,7 +33,7 @@ func (k *dedupeKeys) toStore(plan *waybill.Plan) string {
 }
 
 const dedupeUsesSQL = `
-SELECT dedupe_key, id, COALESCE(service, '') FROM waybill_event FORCE INDEX (by_dedupe_key)
+SELECT dedupe_key, id, COALESCE(service, ''), name FROM waybill_event FORCE INDEX (by_dedupe_key)
  WHERE dedupe_key IN (@keys) AND @visible`
 
 // findDedupeUses returns the events that make those with these keys duplicates, and notes the keys that other services have.
@@ -45,8 +46,8 @@ func (s *step) findDedupeUses(in *database, keys []string) (all []use, err error
 	}
 	found, err := queryIn(s, in, owners.ScanKeyUse, dedupeUsesSQL+limitSQL(-1), named.Args{"keys": texts})
 	for _, key := range keys {
-		if stored, earlier := k.records.KeyToStore(k.plans[key], found); earlier != 0 {
-			all = append(all, use{key: port.Key{Place: dedupeKey, Text: key}, event: earlier})
+		if stored, earlier := k.records.KeyToStore(k.plans[key], found); earlier.Event != 0 {
+			all, k.names[key] = append(all, use{key: port.Key{Place: dedupeKey, Text: key}, event: earlier.Event}), earlier.Name
 		} else if stored != key {
 			k.stored[key] = stored
 		}

@@ -39,6 +39,9 @@ func IsRabbitMQOutbox(receiver string) bool {
 	return receiver == RabbitMQOutbox || strings.HasPrefix(receiver, RabbitMQOutbox+"@")
 }
 
+// InboxKeyPrefix begins the dedupe keys that an Inbox chooses itself.
+const InboxKeyPrefix = "inbox:"
+
 // InboxEvent returns the event of the messages that an Inbox has set aside for a receiver.
 func InboxEvent(receiver string) string { return OwnPrefix + receiver }
 

@@ -233,6 +233,18 @@ func TestDuplicatesAreDropped(t *testing.T) {
 	})
 }
 
+func TestARowWithTheKeyOfAnotherEventStaysAsFailed(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		_, err := b.store.FireAll(b.Context(), waybill.Envelope{Event: job{"a1"}, DedupeKey: "go"})
+		b.check(err)
+		b.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key) VALUES
+			('paid', '{}', 'go'), ('job', '{"Name": "a2"}', 'sql'), ('paid', '{}', 'sql'), ('job', '{"Name": "a3"}', NULL)`)
+		b.once()
+		b.wantLeft(0, 2)
+		b.wantDelivered("a1", "a2", "a3")
+	})
+}
+
 func TestBatchesAreBoundedInRowsAndBytes(t *testing.T) {
 	onEachStore(t, func(b *testBundle) {
 		for range 3 {

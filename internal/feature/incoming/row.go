@@ -36,7 +36,7 @@ type RawRow struct {
 
 	Payload []byte // not a string, which would cost two more copies
 
-	Duplicate bool  // an event has its dedupe key
+	Duplicate bool  // an event with its name has its dedupe key
 	Size      int64 // above MaxSize, the texts are empty
 }
 

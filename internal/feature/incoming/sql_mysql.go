@@ -82,5 +82,6 @@ SELECT id FROM (
        CAST(due_at AS BINARY), CAST(inserted_at * 0.000001 AS BINARY),
        CASE WHEN length(dedupe_key) BETWEEN 1 AND 255 THEN (
        SELECT 1 FROM waybill_event AS e FORCE INDEX (by_dedupe_key)
-        WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY) LIMIT 1) END IS NOT NULL, ` + mysqlSize)
+        WHERE e.dedupe_key = CAST(waybill_incoming.dedupe_key AS BINARY)
+          AND e.name = CAST(waybill_incoming.name AS BINARY) LIMIT 1) END IS NOT NULL, ` + mysqlSize)
 }

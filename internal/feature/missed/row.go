@@ -13,7 +13,7 @@ const (
 	Unordered    Kind = "unordered"     // it gave an ordered receiver a delivery without a key
 
 	// These two concern no receiver, so their rows have none. Each delivery of the event repairs such a miss.
-	Unmatched Kind = "unmatched" // it came from an incoming row, and no receiver matches its name
+	Unmatched Kind = "unmatched" // no receiver matches its name
 	Expected  Kind = "expected"  // the same, and its name needs no receiver; one row for a name, and no problem
 )
 

@@ -27,7 +27,21 @@ func mysqlEnds(kind string) string {
 }
 
 var mysql = Statements{
+	Newest: `SELECT COALESCE(max(id), 0) FROM waybill_event`,
+	Names: `
+SELECT name, COALESCE(service, ''), count(*) FROM waybill_event WHERE id > @after AND id <= @until GROUP BY 1, 2`,
+	Unreceived: `
+SELECT id FROM waybill_event AS e
+ WHERE id > @after AND id <= @until AND name = @name AND service = @service AND suppressed IS NULL
+   AND (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id LIMIT 1) IS NULL
+   AND (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id LIMIT 1) IS NULL
+ ORDER BY id LIMIT @n`,
+
 	Watches: `SELECT receiver, names FROM waybill_watch`,
+	Expect: `
+INSERT IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+SELECT '', 'expected', event_id, event, recorded_at, true FROM waybill_missed
+ WHERE receiver = '' AND kind = 'unmatched' AND event_id = @id`,
 	RecordByID: mysqlIntoMissed + `
 SELECT '', @kind, e.id, e.name, e.recorded_at, true FROM waybill_event AS e FORCE INDEX (PRIMARY)
   LEFT JOIN waybill_missed AS m ON m.receiver = '' AND m.kind = 'expected' AND m.event = e.name

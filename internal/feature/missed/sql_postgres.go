@@ -20,7 +20,21 @@ const (
 
 // Postgres has the statements for PostgreSQL.
 var Postgres = Statements{
+	Newest: `SELECT COALESCE(max(id), 0) FROM waybill.event`,
+	Names: `
+SELECT name, COALESCE(service, ''), count(*) FROM waybill.event WHERE id > @after::bigint AND id <= @until::bigint GROUP BY 1, 2`,
+	Unreceived: `
+SELECT id FROM waybill.event AS e
+ WHERE id > @after::bigint AND id <= @until::bigint AND name = @name::text AND service = @service::text AND suppressed IS NULL
+   AND (SELECT 1 FROM waybill.delivery WHERE event_id = e.id LIMIT 1) IS NULL
+   AND (SELECT 1 FROM waybill.history WHERE event_id = e.id LIMIT 1) IS NULL
+ ORDER BY id LIMIT @n::integer`,
+
 	Watches: `SELECT receiver, names FROM waybill.watch`,
+	Expect: `
+INSERT INTO waybill.missed (receiver, kind, event_id, event, recorded_at, confirmed)
+SELECT '', 'expected', event_id, event, recorded_at, true FROM waybill.missed
+ WHERE receiver = '' AND kind = 'unmatched' AND event_id = @id::bigint ON CONFLICT DO NOTHING`,
 	RecordByID: `
 INSERT INTO waybill.missed (receiver, kind, event_id, event, recorded_at, confirmed)
 SELECT '', @kind::text, id, name, recorded_at, true FROM waybill.event WHERE id = ANY(@ids::bigint[])

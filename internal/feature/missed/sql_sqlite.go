@@ -30,7 +30,21 @@ func sqliteOpenMisses(kind string) string {
 
 // SQLite has the statements for SQLite.
 var SQLite = Statements{
+	Newest: `SELECT COALESCE(max(id), 0) FROM waybill_event`,
+	Names: `
+SELECT name, COALESCE(service, ''), count(*) FROM waybill_event WHERE id > @after AND id <= @until GROUP BY 1, 2`,
+	Unreceived: `
+SELECT id FROM waybill_event AS e
+ WHERE id > @after AND id <= @until AND name = @name AND service = @service AND suppressed IS NULL
+   AND (SELECT 1 FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = e.id LIMIT 1) IS NULL
+   AND (SELECT 1 FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = e.id LIMIT 1) IS NULL
+ ORDER BY id LIMIT @n`,
+
 	Watches: `SELECT receiver, names FROM waybill_watch`,
+	Expect: `
+INSERT OR IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
+SELECT '', 'expected', event_id, event, recorded_at, true FROM waybill_missed
+ WHERE receiver = '' AND kind = 'unmatched' AND event_id = @id`,
 	RecordByID: `
 INSERT OR IGNORE INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
 SELECT '', @kind, id, name, recorded_at, true FROM ` + sqliteGivenEvents + `

@@ -15,13 +15,15 @@ import (
 
 // KeyUse is a stored dedupe key.
 type KeyUse struct {
-	Key     string
-	Event   int64
-	Service string // of the event
+	Key           string
+	Event         int64
+	Service, Name string // of the event
 }
 
 // ScanKeyUse reads the fields in their order.
-func ScanKeyUse(r scan.Row, use *KeyUse) error { return r.Scan(&use.Key, &use.Event, &use.Service) }
+func ScanKeyUse(r scan.Row, use *KeyUse) error {
+	return r.Scan(&use.Key, &use.Event, &use.Service, &use.Name)
+}
 
 // UsesOf returns the events of all known services that have a dedupe key.
 func (r *Records) UsesOf(ctx context.Context, db sqldb.Tables, key string) ([]KeyUse, error) {
@@ -41,17 +43,17 @@ func (r *Records) OwnKey(plan *waybill.Plan) string {
 	return stored.DedupeKeyOf(plan.DedupeKey, r.First(plan.Service))
 }
 
-// KeyToStore takes the uses of an event's dedupe key and of its OwnKey. It returns the earlier event if this one is a
-// duplicate, and otherwise the text to store.
-func (r *Records) KeyToStore(plan *waybill.Plan, uses []KeyUse) (key string, earlier int64) {
+// KeyToStore takes the uses of an event's dedupe key and of its OwnKey. It returns the use that keeps this event
+// from being fired, or else the text to store.
+func (r *Records) KeyToStore(plan *waybill.Plan, uses []KeyUse) (key string, earlier KeyUse) {
 	key, own := plan.DedupeKey, r.OwnKey(plan)
 	for _, use := range uses {
 		switch {
 		case use.Key == plan.DedupeKey && own != "" && use.Service != "" && !r.Same(use.Service, plan.Service):
 			key = own
 		case use.Key == plan.DedupeKey, use.Key == own:
-			return plan.DedupeKey, use.Event
+			return plan.DedupeKey, use
 		}
 	}
-	return key, 0
+	return key, KeyUse{}
 }

@@ -14,7 +14,7 @@ var mysql = statements{
 
 	revision: `SELECT revision FROM waybill_subscription WHERE receiver = '` + stored.DeclarationsRow + `'`,
 	keyUses: `
-SELECT dedupe_key, id, COALESCE(service, '') FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key IN (@keys)`,
+SELECT dedupe_key, id, COALESCE(service, ''), name FROM waybill_event FORCE INDEX (by_dedupe_key) WHERE dedupe_key IN (@keys)`,
 	revise: `
 INSERT INTO waybill_subscription (receiver, revision, lane, events, since, served_at, ended)
 VALUES ('` + stored.DeclarationsRow + `', @revision, '', '{}', @now, @now, true) ON DUPLICATE KEY UPDATE revision = @revision`,

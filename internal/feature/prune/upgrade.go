@@ -21,25 +21,6 @@ import (
 // upgradeSlack keeps a weekly prune from looking like a longer retention.
 const upgradeSlack = 8 * 24 * time.Hour
 
-// statements are the texts for one database.
-type statements struct {
-	// oldest returns when the oldest events without a service were last changed, and their own Keep,
-	// if nothing else has kept them.
-	oldest string
-	relays string // returns what each one reports
-}
-
-func statementsFor(prefix string) *statements {
-	return &statements{relays: `SELECT queue FROM ` + prefix + `process WHERE kind = 'relay'`, oldest: `
-SELECT COALESCE((SELECT max(ended_at) FROM ` + prefix + `history WHERE event_id = e.id), recorded_at), COALESCE(keep_seconds, 0)
-  FROM (SELECT id, recorded_at, service, keep_seconds FROM ` + prefix + `event ORDER BY id LIMIT 1000) AS e
- WHERE service IS NULL
-   AND NOT EXISTS (SELECT 1 FROM ` + prefix + `delivery WHERE event_id = e.id)
-   AND NOT EXISTS (SELECT 1 FROM ` + prefix + `history WHERE event_id = e.id AND outcome = 'failed')`}
-}
-
-var feature = sqldb.NewFeature("prune", statementsFor("waybill."), statementsFor("waybill_"), statementsFor("waybill_"))
-
 // scanIsOld reads whether a relay is of release 0.14.0, which reports no Keep.
 func scanIsOld(r scan.Row, isOld *bool) error {
 	var text []byte

@@ -30,12 +30,16 @@ var failureUnreceivedKind = definition{
 
 var unreceivedEvents = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) ([]failure.Unreceived, error) {
 	if slices.ContainsFunc(s.Receivers, func(r *read.Receiver) bool { return r.Failed > 0 }) {
-		return failure.FindUnreceived(ctx, st)
+		receivers, err := failure.WithEvents(ctx, st)
+		if err != nil {
+			return nil, err
+		}
+		return failure.FindUnreceived(ctx, st, receivers)
 	}
 	return nil, nil
 })
 
-// unreceived finds failures that no work has followed. Unlike failed, it does not end after a day.
+// unreceived finds failures that no work has followed.
 func unreceived(s *read.State) (found []Finding) {
 	for _, u := range unreceivedEvents.In(s) {
 		key := s.Renames.Current(u.Receiver)

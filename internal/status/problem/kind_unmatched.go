@@ -20,7 +20,7 @@ const Unmatched Kind = "unmatched"
 
 var unmatchedKind = definition{
 	Kind:      Unmatched,
-	Meaning:   "Rows that were inserted with SQL have an event name that no receiver listens for.",
+	Meaning:   "Events have a name that no receiver of their service listens for, and no subscriber either.",
 	Reporters: []reporter{unmatched},
 	Remedy:    replayUnmatched,
 	Buttons:   missedButtons,
@@ -29,11 +29,11 @@ var unmatchedKind = definition{
 // maxUnmatched limits the problems, because a producer can put an id into each name.
 const maxUnmatched = 5
 
-// unmatched finds the events of incoming rows that no receiver matches. Each name is one problem, the oldest first.
+// unmatched finds the events that no receiver matches. Each name is one problem, the oldest first.
 func unmatched(s *read.State) (found []Finding) {
 	names := unmatchedNames(s)
 	for _, name := range names[:min(len(names), maxUnmatched)] {
-		rows := words.Count(name.Events, "incoming row", "incoming rows")
+		rows := words.Count(name.Events, "event", "events")
 		if name.Partial {
 			rows = "at least " + rows
 		}
@@ -49,7 +49,7 @@ func unmatched(s *read.State) (found []Finding) {
 		}
 		if name.Pruned == name.Events && !name.Partial {
 			one.Remedy = Remedy{
-				Advice:  "Insert the rows again if you still need them, then dismiss this problem:",
+				Advice:  "Fire the events again if you still need them, then dismiss this problem:",
 				Command: dismissUnmatched(name.Name),
 			}
 		}
@@ -58,7 +58,7 @@ func unmatched(s *read.State) (found []Finding) {
 	return found
 }
 
-// unmatchedName counts the events of incoming rows with a name that no receiver matches.
+// unmatchedName counts the events with a name that no receiver matches.
 type unmatchedName struct {
 	Name           string
 	Events, Pruned int64
@@ -100,7 +100,7 @@ func unmatchedNames(s *read.State) (names []*unmatchedName) {
 }
 
 func replayUnmatched(f Finding) Remedy {
-	advice := "If the name is wrong, insert the rows again with the right one and run `" + dismissUnmatched(f.Event) +
+	advice := "If the name is wrong, fire the events again with the right one and run `" + dismissUnmatched(f.Event) +
 		"`. If this event doesn't need a receiver, add --always to that command. " +
 		"Otherwise, deploy its receiver, then replay the events:"
 	return Remedy{advice, replayNamed(f.Event, f.Since)}
@@ -111,7 +111,7 @@ func replayNamed(event string, since time.Time) string {
 	return "bridge replay --all-receivers --event-name " + escape.Shell(event) + command.SinceFlag(since)
 }
 
-// dismissUnmatched ends the problem about the incoming rows with a name.
+// dismissUnmatched ends the problem about the events with a name.
 func dismissUnmatched(event string) string {
 	return "bridge dismiss unmatched --event-name " + escape.Shell(event)
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -41,6 +42,20 @@ var dedupeCases = []testCase{
 		}
 		equal(b, "events", len(b.events()), 0)
 		equal(b, "rows", len(b.rows()), 0)
+	}},
+	{"tells another kind of event with the same key from a duplicate", func(b *testBundle) {
+		b.setup("a")
+		keyed := waybill.Envelope{Event: parcel{}, DedupeKey: "order-7"}
+		paid := waybill.Envelope{Event: waybill.Event{Name: "paid", Payload: []byte("{}")}, DedupeKey: "order-7"}
+		_, together := b.Store.FireAll(b.ctx, keyed, paid)
+		b.fire(keyed)
+		ids, later := b.Store.FireAll(b.ctx, paid)
+		for _, err := range []error{together, later} {
+			if !errors.Is(err, port.ErrOtherEvent) || errors.Is(err, waybill.ErrDuplicate) || len(ids) != 0 {
+				b.Fatalf("got ids %v and error %v", ids, err)
+			}
+		}
+		equal(b, "events", len(b.events()), 1)
 	}},
 	{"frees the key of a transaction that rolls back", func(b *testBundle) {
 		b.setup("a")
