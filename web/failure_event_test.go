@@ -14,12 +14,15 @@ func TestPagesThatOfferARetryNameTheFailureEvent(t *testing.T) {
 		}
 		const fired = "crm.<failed> has already fired for "
 		for path, want := range map[string]string{
-			"":                                 fired + "failed deliveries to crm.notify",
 			fmt.Sprint("delivery/", failed.ID): fired + "it",
 			"retry?receiver=crm.notify":        fired + "3 deliveries",
 			"deliveries?q=status:failed":       "fired crm.<failed>",
 		} {
 			b.shows(b.get("oscar", path), http.StatusOK, want)
 		}
+		if _, err := b.store.DB().Exec(`UPDATE waybill_history SET failure_event = NULL WHERE delivery_id = ?`, failed.ID); err != nil {
+			b.t.Fatal(err)
+		}
+		b.shows(b.get("oscar", ""), http.StatusOK, fired+"failed deliveries to crm.notify")
 	})
 }
