@@ -38,7 +38,7 @@ func TestOnRunsAHandlerForAnEvent(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got, want := waybilltest.Deliver(t, st), (waybilltest.Delivered{Succeeded: 2, Failed: 1, Retried: 1}); got != want {
+		if got, want := waybilltest.Deliver(t, st), (waybilltest.Delivered{Succeeded: 1, Failed: 1, Retried: 1}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})

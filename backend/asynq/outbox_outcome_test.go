@@ -15,8 +15,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/internal/flow"
-	"github.com/waybill-go/waybill/internal/flow/flowrows"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -64,30 +62,18 @@ func (b *outboxBundle) awaitSuccesses(st store.Store, want int) {
 	})
 }
 
-func TestDeferPausesTheTypeOrKeyInAllProcesses(t *testing.T) {
+func TestDeferPausesTheKeyInAllProcesses(t *testing.T) {
 	t.Parallel()
 	shared := &waybill.Flow{SharedRate: "shop", Limit: waybill.Limit{Rate: 100}}
-	for name, c := range map[string]struct {
-		flow *waybill.Flow
-		task func(shop string) *hibiken.Task
-	}{
-		"types without a Flow":    {nil, taskOfType},
-		"keys with a shared rate": {shared, taskWithKey},
-	} {
-		t.Run(name, func(t *testing.T) {
-			stores.Each(t, func(t *testing.T, db *stores.Database) { testDefer(t, db, c.flow, c.task) },
-				stores.Options{Shared: true, Conns: 4, Timeout: time.Minute})
-		})
-	}
+	stores.Each(t, func(t *testing.T, db *stores.Database) { testDefer(t, db, shared) },
+		stores.Options{Shared: true, Conns: 4, Timeout: time.Minute})
 }
-
-func taskOfType(shop string) *hibiken.Task { return hibiken.NewTask(shop, []byte(shop)) }
 
 func taskWithKey(shop string) *hibiken.Task {
 	return hibiken.NewTask("sync", []byte(shop), asynq.Key(shop))
 }
 
-func testDefer(t *testing.T, db *stores.Database, f *waybill.Flow, task func(shop string) *hibiken.Task) {
+func testDefer(t *testing.T, db *stores.Database, f *waybill.Flow) {
 	const each, pause = 10, 20 * time.Second
 	b := setupWithoutStore(t, services.Redis(t))
 	b.config.Concurrency, b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = 2, 500*time.Millisecond, time.Minute
@@ -107,7 +93,7 @@ func testDefer(t *testing.T, db *stores.Database, f *waybill.Flow, task func(sho
 	b.startProcess(db.Open(waybill.NewRegistry("shop")), f)
 	enqueue := func(shop string) {
 		for range each {
-			b.enqueue(task(shop), hibiken.MaxRetry(0))
+			b.enqueue(taskWithKey(shop), hibiken.MaxRetry(0))
 		}
 	}
 	enqueue("busy")
@@ -133,23 +119,37 @@ func testDefer(t *testing.T, db *stores.Database, f *waybill.Flow, task func(sho
 	}
 }
 
-func TestDeferKeepsAnOperatorsPause(t *testing.T) {
+func TestDeferWithoutAKeyOnlyDelaysItsTask(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupOutbox(t)
-		flows := flowrows.TableOf(b.store)
-		b.handler = hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
-			pause := &flow.Pause{By: "an operator", Since: time.Now()}
-			setting := flow.Setting{Receiver: waybill.DeliveryFrom(ctx).Receiver, Scope: flow.OneKey, Target: task.Type(), Pause: pause}
-			return errors.Join(flows.SetLimit(ctx, setting), waybill.Defer(time.Second))
+	for name, f := range map[string]*waybill.Flow{"no Flow": nil, "a Flow": {}} {
+		bubble.Run(t, name, func(t *testing.T) {
+			const others, wait = 50, 30 * time.Second
+			b := setupOutbox(t)
+			b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = 500*time.Millisecond, time.Minute
+			var deferred atomic.Bool
+			b.handler = hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error {
+				if !deferred.Swap(true) {
+					return waybill.Defer(wait)
+				}
+				return nil
+			})
+			b.startProcess(b.store, f)
+			began := time.Now()
+			b.enqueue(hibiken.NewTask("sync", nil), hibiken.MaxRetry(0))
+			time.Sleep(3 * time.Second)
+			for range others {
+				b.enqueue(hibiken.NewTask("sync", nil))
+			}
+			b.awaitSuccesses(b.store, others)
+			if took := time.Since(began); took >= wait {
+				t.Errorf("the other tasks took %s", took)
+			}
+			b.awaitSuccesses(b.store, others+1)
+			if took := time.Since(began); took < wait {
+				t.Errorf("the deferred task ran again after %s", took)
+			}
 		})
-		b.start()
-		b.enqueue(hibiken.NewTask("sync", nil))
-		time.Sleep(4 * time.Second)
-		if runs, err := b.store.History(t.Context(), store.HistoryFilter{Delivery: 1}); len(runs) != 1 {
-			t.Errorf("the task ran %d times: %v", len(runs), err)
-		}
-	})
+	}
 }
 
 func TestExcusedErrorPausesNothingAndLogsNoWarning(t *testing.T) {
@@ -190,6 +190,7 @@ func TestOutcomesOfATask(t *testing.T) {
 		"Permanent":             {waybill.Permanent(errBusy), "failed after 1 runs, 1 reported, 1 archived"},
 		"Permanent and excused": {waybill.Permanent(context.Canceled), "failed after 1 runs, 1 reported, 1 archived"},
 		"SkipRetry and Defer":   {errors.Join(hibiken.SkipRetry, waybill.Defer(time.Hour)), "failed after 1 runs, 1 reported, 1 archived"},
+		"RevokeTask":            {hibiken.RevokeTask, "cancelled after 1 runs, 1 reported, 0 archived"},
 		"Cancel":                {waybill.Cancel(errBusy), "cancelled after 1 runs, 0 reported, 0 archived"},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {

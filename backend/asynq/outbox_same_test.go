@@ -95,7 +95,7 @@ var sameCases = []struct {
 	{
 		name:   "RevokeTask",
 		handle: func(context.Context, int) error { return fmt.Errorf("no longer needed: %w", hibiken.RevokeTask) },
-		ends:   "error after 0 of 25: no longer needed: revoke task, revoke", status: waybill.Succeeded,
+		ends:   "error after 0 of 25: no longer needed: revoke task, revoke", status: waybill.Cancelled,
 	},
 	{
 		name: "error that is no failure", opts: []hibiken.Option{hibiken.MaxRetry(1)},

@@ -10,11 +10,12 @@ import (
 	hibiken "github.com/hibiken/asynq"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 // A task can be deferred forever, so only the status tells anyone about it.
-func TestStatusReportsAThrottledTaskType(t *testing.T) {
+func TestStatusReportsThrottledTasks(t *testing.T) {
 	t.Parallel()
 	for name, f := range map[string]*waybill.Flow{"no Flow": nil, "a Flow": {}} {
 		bubble.Run(t, name, func(t *testing.T) {
@@ -31,7 +32,7 @@ func TestStatusReportsAThrottledTaskType(t *testing.T) {
 				t.Errorf("after a minute, the status reports %q", got)
 			}
 			time.Sleep(6 * time.Minute)
-			if got := b.problems(); !strings.Contains(got, "throttled") || !strings.Contains(got, "set a Key or return Snooze") {
+			if got := b.problems(); !strings.Contains(got, "throttled") || !strings.Contains(got, "--show-payload") {
 				t.Errorf("the status reports %q", got)
 			}
 		})
@@ -47,8 +48,7 @@ func TestTasksThatKeepDeferringLetTheOthersRun(t *testing.T) {
 		stuck, others int
 		answer        time.Duration
 	}{
-		"no Flow":                      {nil, 3, 30, 0},
-		"no Flow, and slow refusals":   {nil, 4, 6, 2 * time.Second},
+		"slow refusals":                {&waybill.Flow{}, 4, 6, 2 * time.Second},
 		"a Flow":                       {&waybill.Flow{}, 3, 30, 0},
 		"a Flow with one task at once": {&waybill.Flow{PerKey: waybill.Limit{Concurrency: 1}}, 2, 10, 0},
 	} {
@@ -68,10 +68,10 @@ func TestTasksThatKeepDeferringLetTheOthersRun(t *testing.T) {
 			})
 			b.startProcess(b.store, c.flow)
 			for range c.stuck {
-				b.enqueue(hibiken.NewTask("sync", []byte("stuck")))
+				b.enqueue(hibiken.NewTask("sync", []byte("stuck")), asynq.Key("shop"))
 			}
 			for range c.others {
-				b.enqueue(hibiken.NewTask("sync", nil))
+				b.enqueue(hibiken.NewTask("sync", nil), asynq.Key("shop"))
 			}
 			allHadTheirTurn := func() bool { return succeeded.Load() == int64(c.others) && refused.Load() > int64(c.stuck) }
 			for end := time.Now().Add(time.Minute); !allHadTheirTurn() && time.Now().Before(end); {
@@ -82,34 +82,4 @@ func TestTasksThatKeepDeferringLetTheOthersRun(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestDeferResendsNoTaskOfAnotherTypeAndLogsNoRefusal(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		const others = 8
-		b := setupOutbox(t)
-		b.config.Concurrency, b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = 2, 500*time.Millisecond, time.Minute
-		began := time.Now()
-		b.handler = hibiken.HandlerFunc(func(ctx context.Context, task *hibiken.Task) error {
-			if task.Type() == "sync" {
-				time.Sleep(time.Second)
-				return waybill.Defer(time.Hour)
-			}
-			if sent := waybill.DeliveryFrom(ctx).EnqueuedAt.Sub(began); sent >= time.Second {
-				t.Errorf("a task was sent again after %s", sent)
-			}
-			time.Sleep(2 * time.Second)
-			return nil
-		})
-		log := b.startProcess(b.store, nil)
-		for range others {
-			b.enqueue(hibiken.NewTask("sync", nil))
-			b.enqueue(hibiken.NewTask("mail", nil))
-		}
-		b.awaitSuccesses(b.store, others)
-		if lines := log.with("message refused"); len(lines) > 0 {
-			t.Errorf("the log has %q", lines)
-		}
-	})
 }

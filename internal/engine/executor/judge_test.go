@@ -58,7 +58,6 @@ func judged(n int, o outcome, except map[int]error, change func(*run), v weigh.V
 		change(r)
 	}
 	j := judge{
-		policy:     Policy{TaskLanes: []string{"tasks"}},
 		outageWait: func(*waybill.Delivery, time.Time, time.Duration) time.Duration { return time.Minute },
 		random:     func(*waybill.Delivery) float64 { return 0 },
 	}
@@ -127,7 +126,6 @@ func TestJudgeOneDelivery(t *testing.T) {
 		"RetryAfter":               {returned(waybill.RetryAfter(time.Second)), nil, "pending attempt 1s"},
 
 		"Defer":                {returned(waybill.Defer(time.Hour)), lastAttempt, "pending 1h0m0s key:15m0s"},
-		"Defer in a task":      {returned(waybill.Defer(time.Hour)), func(r *run) { r.receiver.Lane, r.receiver.Flow = "tasks", nil }, "pending 1h0m0s"},
 		"Defer for too long":   {returned(waybill.Defer(time.Second)), deferredTooLong, "pending attempt 10s key:1s"},
 		"Snooze":               {returned(waybill.Snooze(time.Hour)), lastAttempt, "pending snoozed 1h0m0s"},
 		"Unavailable":          {returned(waybill.Unavailable(errBad)), lastAttempt, "pending unavailable 1m0s"},

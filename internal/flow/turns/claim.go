@@ -137,12 +137,8 @@ func (c *claim) applyRules() error {
 	if _, err := c.load(keys, nil); err != nil {
 		return err
 	}
-	unaffected, err := c.unaffectedKeys()
-	if err != nil {
-		return err
-	}
 	for _, row := range found.Claimed {
-		if row.Status == waybill.Queued && !unaffected[row.Key] {
+		if row.Status == waybill.Queued {
 			c.changes.Release = append(c.changes.Release, row.ID)
 		}
 		c.all.include(row.ID) // a worker can take it before the release

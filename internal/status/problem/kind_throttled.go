@@ -44,15 +44,14 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 			what += " for " + words.Count(keys, "key", "keys")
 		}
 		for _, pause := range r.Waits.PausedKeys {
-			if !r.IsPausedKey(pause.Target) { // a task of this type has returned Defer
+			if !r.IsPausedKey(pause.Target) { // release 0.14.0 has paused this type after a Defer
 				fix = command.All(pause.Fix, fix)
 			}
 		}
 		advice := "Nothing is lost. To try again without waiting:"
 		if stored.AsynqQueue(r.Key) != "" {
-			advice = "A task that returns Defer pauses its Key, or its whole type if it has none. Run `" +
-				command.List("retrying", r.Key) + " --show-payload` to see those tasks. If they all belong to one customer, " +
-				"set a Key or return Snooze, so that the others keep running. To try again without waiting:"
+			advice = "Nothing is lost. Run `" + command.List("retrying", r.Key) + " --show-payload` to see the tasks that " +
+				"have returned Defer. To try again without waiting:"
 		}
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, Finding{

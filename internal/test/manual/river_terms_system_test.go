@@ -78,7 +78,7 @@ func TestRiversTerms(t *testing.T) {
 		{"ada", 60, waybill.Succeeded, 1, "", 2},
 		{"bob", 60, waybill.Succeeded, 1, "", 3},
 		{"", 0, waybill.Failed, 1, "no address", 3},
-		{"cancel", 0, "", 2, "JobCancelError", 3},
+		{"cancel", 0, waybill.Cancelled, 1, "JobCancelError", 3},
 		{"snooze", 0, "", 2, "JobSnoozeError", 3},
 		{"client", 0, "", 1, "panic", 3},
 	} {
