@@ -2,6 +2,7 @@ package bridge_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"testing"
@@ -13,8 +14,11 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/flow/flowrows"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
+	"github.com/waybill-go/waybill/waybilltest"
 )
 
 // runs records the runs of each target.
@@ -142,6 +146,55 @@ func TestDeferPostponesOnlyItsKey(t *testing.T) {
 		throttled, _, _ := r.of("throttled")
 		if free, _, _ := r.of("free"); throttled != 1 || free != 5 {
 			t.Errorf("%d runs of the deferred key and %d of the other, want 1 and 5", throttled, free)
+		}
+	})
+}
+
+func TestRateIsKeptFromTheFirstSecond(t *testing.T) {
+	t.Parallel()
+	for _, rate := range []float64{1, 5, 50, 200} {
+		for name, f := range map[string]waybill.Flow{
+			"receiver": {Limit: waybill.Limit{Rate: rate}},
+			"key":      {PerKey: waybill.Limit{Rate: rate}},
+			"shared":   {Limit: waybill.Limit{Rate: rate}, SharedRate: "crm"},
+		} {
+			bubble.Run(t, fmt.Sprint(name, " ", rate), func(t *testing.T) {
+				const seconds = 4
+				r, st := runTargets(t, waybill.Options{Flow: &f}, func(context.Context, string) error { return nil })
+				before := 0
+				for range 2 { // the second backlog follows a quiet time
+					fireTo(t, st, "a", seconds*int(rate))
+					time.Sleep(time.Second - time.Millisecond)
+					if started, _, _ := r.of("a"); float64(started-before) > 1.1*rate {
+						t.Errorf("%d runs in the first second", started-before)
+					}
+					time.Sleep((seconds-1)*time.Second + 50*time.Millisecond)
+					if started, _, _ := r.of("a"); started-before != seconds*int(rate) {
+						t.Errorf("%d runs in %d seconds", started-before, seconds)
+					}
+					time.Sleep(2 * time.Second)
+					before, _, _ = r.of("a")
+				}
+			})
+		}
+	}
+}
+
+func TestOnceSendsASecondOfARate(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		reg := waybill.NewRegistry("shop")
+		waybill.Declare[string](reg, "hook")
+		options := waybill.Options{Flow: &waybill.Flow{Limit: waybill.Limit{Rate: 50}}}
+		waybill.On(reg, "webhook", func(context.Context, string) error { return nil }, options)
+		st := waybilltest.SQLite(t, reg)
+		fireTo(t, st, "a", 200)
+		r, err := relay.New(relay.Config{Store: st, Backend: local.New(), Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if sent, err := r.Once(t.Context(), 0); sent != 50 {
+			t.Errorf("sent %d: %v", sent, err)
 		}
 	})
 }

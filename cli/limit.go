@@ -71,7 +71,7 @@ new rate keeps a smaller burst.`,
 	flags.Func("receiver", "receiver `name`, instead of the argument", once(&request.Receiver))
 	flags.Func("rate", "maximum `rate` of runs, such as 20/s or 100/m, or none for no limit",
 		limitValue(&request.Rate, parse.Rate))
-	flags.Func("burst", "let up to `N` runs start at once (default one second's worth)",
+	flags.Func("burst", "let up to `N` runs start at once (default a tenth of a second's worth)",
 		limitValue(&request.Burst, parse.Int))
 	flags.Func("concurrency", "at most `N` deliveries queued or running, or none for no limit",
 		limitValue(&request.Concurrency, parse.Int))

@@ -1211,7 +1211,7 @@ components:
           type: object
           properties:
               burst:
-                  description: defaults to one second of the rate, and at least 1
+                  description: defaults to a tenth of a second of the rate, and at least 1
                   type: integer
               concurrency:
                   type: integer

@@ -83,3 +83,25 @@ func TestTasksThatKeepDeferringLetTheOthersRun(t *testing.T) {
 		})
 	}
 }
+
+// Asynq's own server sleeps for about a second whenever its queue is empty.
+func TestServerThatPollsReachesARate(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const rate, seconds = 20, 10
+		b := setupOutbox(t)
+		b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = time.Second, time.Minute
+		b.handler = hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil })
+		b.startProcess(b.store, &waybill.Flow{Limit: waybill.Limit{Rate: rate}})
+		began := time.Now()
+		for range rate * seconds {
+			b.enqueue(hibiken.NewTask("sync", nil))
+		}
+		b.awaitSuccesses(b.store, rate*seconds)
+		took := time.Since(began)
+		t.Logf("the backlog took %s", took)
+		if took > 2*seconds*time.Second {
+			t.Errorf("%d seconds' worth of tasks took %s", seconds, took)
+		}
+	})
+}

@@ -149,7 +149,7 @@ func (t Table) Rate(ctx context.Context, receiver string, now time.Time) (Rate, 
 	if len(states) > 0 {
 		own = states[0]
 	}
-	limit := RulesOf(rules).Limit
+	limit := RulesOf(rules).Limit.Whole() // probes come in rounds
 	return Rate{limit.Rate, limit.Size(), limit.Free(limit.Refill(own.Bucket, now))}, nil
 }
 

@@ -41,13 +41,47 @@ func (l Limit) Check() error {
 // None reports whether the limit restricts nothing.
 func (l Limit) None() bool { return l.Concurrency == 0 && l.Rate == 0 }
 
-// Size returns the burst. It defaults to one second of the rate, and is at least 1.
+// Size returns the size of the bucket, which is also how many runs may wait in the queue. Without a Burst it is one second
+// of the rate, and at least 1, so that workers that poll their queue still reach the rate.
 func (l Limit) Size() int {
 	if l.Burst > 0 {
 		return l.Burst
 	}
 	return int(min(max(l.Rate, 1), MaxBurst))
 }
+
+// AtOnce returns how many runs a full bucket allows. Without a Burst it is a tenth of the size, because a whole second's
+// runs would double the rate in the first second.
+func (l Limit) AtOnce() int {
+	if l.Burst > 0 {
+		return l.Burst
+	}
+	return int(min(max(l.Rate/10, 1), MaxBurst))
+}
+
+// Whole returns a limit that allows its whole size at once, for a caller that doesn't come back when more runs are due.
+func (l Limit) Whole() Limit {
+	if l.Rate > 0 {
+		l.Burst = l.Size()
+	}
+	return l
+}
+
+// used returns Bucket.Used, including the part of the size that AtOnce doesn't allow. Spend stores that part as used,
+// instead of using a smaller bucket, because release 0.14.0 would otherwise find it free after each of our claims.
+//
+// A claim always comes a little after its run was due. It keeps what the rate has added since, for up to a tenth of a
+// second, or else a backlog under a low rate would fall behind with each run.
+func (l Limit) used(b Bucket) float64 {
+	withheld := float64(l.Size() - l.AtOnce())
+	kept := l.Rate/10 - float64(l.AtOnce()-1)
+	if b.Used <= withheld-kept+2*rounding {
+		return max(b.Used, withheld)
+	}
+	return b.Used
+}
+
+const rounding = 1e-6 // of a run
 
 // Bucket is the state of a rate. The zero value has the whole burst.
 type Bucket struct {
@@ -75,7 +109,7 @@ func (l Limit) Spend(b Bucket, n int, now time.Time) Bucket {
 	if b.At.IsZero() {
 		b.At = now
 	}
-	return Bucket{b.Used + float64(n), b.At}
+	return Bucket{l.used(b) + float64(n), b.At}
 }
 
 // Free returns how many runs a refilled bucket allows.
@@ -83,11 +117,10 @@ func (l Limit) Free(b Bucket) int {
 	if l.Rate == 0 {
 		return math.MaxInt
 	}
-	const rounding = 1e-6
-	return max(int(float64(l.Size())-b.Used+rounding), 0)
+	return max(int(float64(l.Size())-l.used(b)+rounding), 0)
 }
 
-// Until returns the time after which a refilled bucket allows n runs.
+// Until returns the time after which a refilled bucket has room for n runs.
 func (l Limit) Until(b Bucket, n int) time.Duration {
 	if l.Rate == 0 {
 		return 0

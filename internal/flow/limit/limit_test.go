@@ -39,9 +39,40 @@ func TestCheck(t *testing.T) {
 func TestSize(t *testing.T) {
 	t.Parallel()
 	for l, want := range map[limit.Limit]int{{Rate: 0.1}: 1, {Rate: 2.9}: 2, {Rate: 200}: 200, {Rate: 1e6}: limit.MaxBurst, {Rate: 200, Burst: 3}: 3} {
-		if got := l.Size(); got != want || l.Free(limit.Bucket{}) != want {
-			t.Errorf("%+v has the size %d and allows %d runs, want %d", l, got, l.Free(limit.Bucket{}), want)
+		if got := l.Size(); got != want || l.Whole().Free(limit.Bucket{}) != want {
+			t.Errorf("%+v has the size %d and allows %d runs, want %d", l, got, l.Whole().Free(limit.Bucket{}), want)
 		}
+	}
+}
+
+func TestLateClaimsLoseNothingOfTheRate(t *testing.T) {
+	t.Parallel()
+	const late, length = 70 * time.Millisecond, time.Minute
+	for _, rate := range []float64{2, 5, 10, 19, 50, 1000} {
+		l, b, runs := limit.Limit{Rate: rate}, limit.Bucket{}, 0
+		for now := noon; now.Sub(noon) <= length+late; now = now.Add(l.Until(b, 1) + late) {
+			b = l.Refill(b, now)
+			n := l.Free(b)
+			b, runs = l.Spend(b, n, now), runs+n
+		}
+		if want := rate * length.Seconds(); float64(runs) < want || float64(runs) > want+rate/5+1 {
+			t.Errorf("a rate of %g allowed %d runs in %s", rate, runs, length)
+		}
+	}
+}
+
+// The whole size is what a relay of release 0.14.0 allows.
+func TestClaimsWithAndWithoutTheWholeSizeShareARate(t *testing.T) {
+	t.Parallel()
+	l, b, runs := limit.Limit{Rate: 50}, limit.Bucket{}, 0
+	for i := range 1000 {
+		next, now := []limit.Limit{l, l.Whole()}[i%2], noon.Add(time.Duration(i)*10*time.Millisecond)
+		b = next.Refill(b, now)
+		n := next.Free(b)
+		b, runs = next.Spend(b, n, now), runs+n
+	}
+	if runs < 500 || runs > 505 {
+		t.Errorf("%d runs in 10s", runs)
 	}
 }
 
@@ -62,7 +93,7 @@ func TestUntil(t *testing.T) {
 	t.Parallel()
 	for _, l := range []limit.Limit{{Rate: 200}, {Rate: 3, Burst: 1}, {Rate: 100.0 / 60}, {Rate: 7.0 / 86400, Burst: 5}, {Rate: limit.MinRate}} {
 		const runs = 100
-		now, b := noon, l.Spend(limit.Bucket{}, l.Size(), noon)
+		now, b := noon, l.Spend(limit.Bucket{}, l.AtOnce(), noon)
 		for range runs {
 			wait := l.Until(b, 1)
 			if early := l.Free(l.Refill(b, now.Add(wait*9/10))); early != 0 {

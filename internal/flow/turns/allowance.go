@@ -29,12 +29,19 @@ const (
 type allowance struct {
 	*flowrows.State
 	limit  limit.Limit
+	once   bool // see store.ClaimRequest
 	now    time.Time
 	maxAge time.Duration // a row that has been due for this long is too late; 0 is no limit
 	queued []Row         // among Claimed, oldest first, without expired ones
 	added  int           // by this claim
 	spent  int           // the added rows that have not expired
 	shared *balance      // nil unless other receivers share the rate
+}
+
+func (a *allowance) setLimit(l limit.Limit) {
+	if a.limit = l; a.once {
+		a.limit = l.Whole()
+	}
 }
 
 // count forgets the rows that no longer count against the limit. It returns how many have ended, and

@@ -36,16 +36,16 @@ var everyReason = []flow.Reason{
 // turn. It reads its inbox, looks at the keys with the oldest turns, takes one row of each in turn, and writes
 // all changes at once. It counts running rows by reading them, because a counter would leak when a worker is killed.
 type claim struct {
-	receiver string
-	declared waybill.Receiver // by this program; zero if it has none
-	tables   Tables
-	db       sqldb.Tables // only selects the SQL of a shared rate
-	log      *slog.Logger
-	limit    int
-	slots    int  // see store.ClaimRequest
-	inRounds bool // see store.ClaimRequest
-	keyed    bool // even without rules
-	recount  bool // this process has claimed rows without the rules
+	receiver       string
+	declared       waybill.Receiver // by this program; zero if it has none
+	tables         Tables
+	db             sqldb.Tables // only selects the SQL of a shared rate
+	log            *slog.Logger
+	limit          int
+	slots          int  // see store.ClaimRequest
+	once, inRounds bool // see store.ClaimRequest
+	keyed          bool // even without rules
+	recount        bool // this process has claimed rows without the rules
 
 	minTimeLeft time.Duration // see store.ClaimRequest
 	tooLate     []int64       // among the chosen rows
@@ -86,7 +86,8 @@ func (c *claim) run() (rows []store.Claimed, more bool, err error) {
 	if len(c.Own) > 0 {
 		own = c.Own[0]
 	}
-	c.all = allowance{State: &own, limit: c.rules.Limit, now: c.Now, maxAge: c.declared.ExpiresAfter - c.minTimeLeft}
+	c.all = allowance{State: &own, once: c.once, now: c.Now, maxAge: c.declared.ExpiresAfter - c.minTimeLeft}
+	c.all.setLimit(c.rules.Limit)
 	if locked, err := c.lockShared(); err != nil || !locked {
 		return nil, false, err
 	}
@@ -289,7 +290,7 @@ func (c *claim) readNewest() error {
 func (c *claim) load(further []stored.Key, ids []int64) (map[int64]Row, error) {
 	query := Query{IDs: ids}
 	add := func(state flowrows.State) *key {
-		k := &key{allowance: allowance{State: &state, now: c.Now, maxAge: c.all.maxAge}, all: &c.all, hasTasks: c.hasTasks()}
+		k := &key{allowance: allowance{State: &state, once: c.once, now: c.Now, maxAge: c.all.maxAge}, all: &c.all, hasTasks: c.hasTasks()}
 		c.keys = append(c.keys, k)
 		c.byKey[state.Key] = k
 		return k

@@ -110,7 +110,7 @@ func (k *key) noteRead(held []Row, most int) {
 func (k *key) look(r flowrows.Rules, slots int, rows map[int64]Row, held []Row) {
 	k.decay()
 	k.ordered = r.Ordered && k.Key != unkeyed
-	k.limit = k.limitBy(r, slots)
+	k.setLimit(k.limitBy(r, slots))
 	ended, released := k.count(rows)
 	if slots > 0 && k.Key != unkeyed && !k.ordered && r.MaxEvents == 0 {
 		k.estimate(ended, released, share.UsualRows(slots, k.setting.Over(r.PerKey).Concurrency))

@@ -411,7 +411,8 @@ func (rs *Receivers) divide(s Store, request store.ClaimRequest, inTx bool, agai
 		case at.After(r.next.now):
 			again(at.Sub(r.next.now))
 		default:
-			c := claim{receiver: name, log: rs.Log, slots: request.Slots, inRounds: request.InRounds, keyed: keyed, recount: r.recount}
+			c := claim{receiver: name, log: rs.Log, slots: request.Slots, keyed: keyed, recount: r.recount}
+			c.once, c.inRounds = request.Once, request.InRounds
 			if declared := rs.Registry.Receiver(name); declared != nil {
 				c.declared, c.minTimeLeft = *declared, request.MinTimeLeft[name]
 				c.inBulk = dropsInBulk(request, name, inTx)

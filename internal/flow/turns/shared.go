@@ -48,7 +48,7 @@ func (b *balance) refill(now time.Time, l limit.Limit) {
 	if !b.FullAt.After(now) { // the debt was paid off, at a rate that may have been lowered since
 		b.Free = max(b.Free, 0)
 	}
-	b.Free = min(b.Free, float64(l.Size()))
+	b.Free = min(b.Free, float64(l.AtOnce()))
 }
 
 func (b *balance) take(runs int) {
