@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/flow"
@@ -18,7 +19,6 @@ import (
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
-	"github.com/waybill-go/waybill/waybilltest"
 )
 
 // runs records the runs of each target.
@@ -180,6 +180,11 @@ func TestRateIsKeptFromTheFirstSecond(t *testing.T) {
 	}
 }
 
+// discard is a queue that always has room.
+type discard struct{ backend.TaskBackend }
+
+func (discard) Enqueue(context.Context, string, []waybill.Message) error { return nil }
+
 func TestOnceSendsASecondOfARate(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -187,9 +192,13 @@ func TestOnceSendsASecondOfARate(t *testing.T) {
 		waybill.Declare[string](reg, "hook")
 		options := waybill.Options{Flow: &waybill.Flow{Limit: waybill.Limit{Rate: 50}}}
 		waybill.On(reg, "webhook", func(context.Context, string) error { return nil }, options)
-		st := waybilltest.SQLite(t, reg)
+		st, err := sqlite.Open(t.Context(), ":memory:", reg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer st.Close()
 		fireTo(t, st, "a", 200)
-		r, err := relay.New(relay.Config{Store: st, Backend: local.New(), Logger: slog.New(slog.DiscardHandler)})
+		r, err := relay.New(relay.Config{Store: st, Backend: discard{}, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -90,7 +90,7 @@ func TestServerThatPollsReachesARate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const rate, seconds = 20, 10
 		b := setupOutbox(t)
-		b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = time.Second, time.Minute
+		b.config.Concurrency, b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = 50, time.Second, time.Minute
 		b.handler = hibiken.HandlerFunc(func(context.Context, *hibiken.Task) error { return nil })
 		b.startProcess(b.store, &waybill.Flow{Limit: waybill.Limit{Rate: rate}})
 		began := time.Now()
@@ -99,7 +99,6 @@ func TestServerThatPollsReachesARate(t *testing.T) {
 		}
 		b.awaitSuccesses(b.store, rate*seconds)
 		took := time.Since(began)
-		t.Logf("the backlog took %s", took)
 		if took > 2*seconds*time.Second {
 			t.Errorf("%d seconds' worth of tasks took %s", seconds, took)
 		}
