@@ -14,9 +14,10 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
+func unchanged(payload json.RawMessage, _ int) (json.RawMessage, error) { return payload, nil }
+
 func TestDeclareRefusesWrongDeclarations(t *testing.T) {
 	t.Parallel()
-	unchanged := func(payload json.RawMessage, _ int) (json.RawMessage, error) { return payload, nil }
 	one := func(name string, opts waybill.EventOptions) func(*waybill.Registry) {
 		return func(reg *waybill.Registry) { waybill.Declare[orderPlaced](reg, name, opts) }
 	}
@@ -29,7 +30,7 @@ func TestDeclareRefusesWrongDeclarations(t *testing.T) {
 		{"the same twice", []func(*waybill.Registry){one("order.placed", waybill.EventOptions{}), one("order.placed", waybill.EventOptions{Version: 1})}, nil},
 		{"one type with two names", []func(*waybill.Registry){one("order.placed", waybill.EventOptions{}), one("order.made", waybill.EventOptions{})},
 			[]string{`declare waybill_test.orderPlaced as "order.made"`, `already declared as "order.placed"`}},
-		{"one type with two versions", []func(*waybill.Registry){one("order.placed", waybill.EventOptions{}), one("order.placed", waybill.EventOptions{Version: 2})},
+		{"one type with two versions", []func(*waybill.Registry){one("order.placed", waybill.EventOptions{}), one("order.placed", waybill.EventOptions{Version: 2, Upgrade: unchanged})},
 			[]string{`already declared as "order.placed", version 1`}},
 		{"two types with one name", []func(*waybill.Registry){one("order.placed", waybill.EventOptions{}),
 			func(reg *waybill.Registry) { waybill.Declare[orderShipped](reg, "order.placed") }}, []string{"waybill_test.orderPlaced already has that name"}},
@@ -40,6 +41,7 @@ func TestDeclareRefusesWrongDeclarations(t *testing.T) {
 		{"negative version", []func(*waybill.Registry){one("a", waybill.EventOptions{Version: -1})}, []string{"version -1 is not between"}},
 		{"large version", []func(*waybill.Registry){one("a", waybill.EventOptions{Version: 1 << 31})}, []string{"version 2147483648 is not between"}},
 		{"upgrade of the first version", []func(*waybill.Registry){one("a", waybill.EventOptions{Upgrade: unchanged})}, []string{"needs a Version of 2 or more"}},
+		{"version without an upgrade", []func(*waybill.Registry){one("a", waybill.EventOptions{Version: 2})}, []string{"version 2 needs an Upgrade function"}},
 		{"negative keep", []func(*waybill.Registry){one("a", waybill.EventOptions{Keep: -1})}, []string{"keep -1ns is negative"}},
 		{"long keep", []func(*waybill.Registry){one("a", waybill.EventOptions{Keep: 1 << 31 * time.Second})}, []string{"the limit is 24855 days (68 years)"}},
 		{"pointer", []func(*waybill.Registry){func(reg *waybill.Registry) { waybill.Declare[*orderPlaced](reg, "a") }}, []string{"it is a pointer: declare waybill_test.orderPlaced"}},
@@ -82,7 +84,6 @@ func TestDecodeUpgradesOldPayloads(t *testing.T) {
 		1: {`7`, orderPlaced{ID: 7, Notes: "from 1"}},
 		2: {`7`, orderPlaced{ID: 7, Notes: "from 2"}},
 		3: {`{"id":7}`, orderPlaced{ID: 7}},
-		4: {`{"id":7}`, orderPlaced{ID: 7}},
 	} {
 		event := &waybill.Event{Name: "order.placed", Version: version, Payload: payload(c.payload)}
 		got, err := waybill.Decode[orderPlaced](reg, event)

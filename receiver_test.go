@@ -132,7 +132,7 @@ func TestTypedReceiversRun(t *testing.T) {
 func TestReceiverAccepts(t *testing.T) {
 	t.Parallel()
 	reg := waybill.NewRegistry("shop")
-	waybill.Declare[orderPlaced](reg, "order.placed", waybill.EventOptions{Version: 3})
+	waybill.Declare[orderPlaced](reg, "order.placed", waybill.EventOptions{Version: 3, Upgrade: unchanged})
 	waybill.On(reg, "typed", ignore)
 	reg.Add(waybill.Receiver{Key: "all", Event: "*", Run: ignoreAny})
 	reg.Add(waybill.Receiver{Key: "untyped", Event: "order.placed", Run: ignoreAny})

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -93,7 +94,11 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 	type parcel struct{}
 	declare := func(name string, version int) *waybill.Registry {
 		reg := waybill.NewRegistry("shop")
-		waybill.Declare[parcel](reg, name, waybill.EventOptions{Version: version})
+		options := waybill.EventOptions{Version: version}
+		if version > 1 {
+			options.Upgrade = func(payload json.RawMessage, _ int) (json.RawMessage, error) { return payload, nil }
+		}
+		waybill.Declare[parcel](reg, name, options)
 		waybill.On(reg, "a", func(context.Context, parcel) error { t.Error("the receiver ran"); return nil })
 		return reg
 	}

@@ -2,6 +2,7 @@ package subscription_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,7 +21,7 @@ import (
 // release declares a version of the event, and an ordered subscriber.
 func (b *testBundle) release(version int) *waybill.Registry {
 	reg := waybill.NewRegistry("shop")
-	waybill.Declare[job](reg, "job", waybill.EventOptions{Version: version})
+	waybill.Declare[job](reg, "job", atVersion(version))
 	run := b.crm().Receiver("crm").Run
 	waybill.On(reg, "crm", func(ctx context.Context, _ job) error { return run(ctx, waybill.DeliveryFrom(ctx)) },
 		waybill.Options{Subscribe: true, Flow: &waybill.Flow{Ordered: true, Key: waybill.KeyOf(job.key)}})
@@ -266,4 +267,13 @@ func TestABatchIsBoundedInBytes(t *testing.T) {
 		b.plan(crm)
 		b.equal("calls and placeholders", []int{int(calls.Load()), len(b.placeholders())}, []int{3, 0})
 	})
+}
+
+// atVersion is for an event whose older payloads still fit.
+func atVersion(version int) waybill.EventOptions {
+	options := waybill.EventOptions{Version: version}
+	if version > 1 {
+		options.Upgrade = func(payload json.RawMessage, _ int) (json.RawMessage, error) { return payload, nil }
+	}
+	return options
 }

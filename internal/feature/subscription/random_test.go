@@ -86,7 +86,7 @@ func newShop(b *testBundle, seed uint64) *shop {
 		declareIn[twinJob](s, twins, "twin."+service, service, false)
 		for version := 1; version <= 2; version++ {
 			reg := waybill.NewRegistry("shop")
-			waybill.Declare[job](reg, "job", waybill.EventOptions{Version: version})
+			waybill.Declare[job](reg, "job", atVersion(version))
 			declareIn[job](s, reg, service, service, true)
 			s.releases[service] = append(s.releases[service], b.start(reg))
 		}
