@@ -24,9 +24,9 @@ func (s *Shop) startBatch() {
 func endBatches(s *Shop) { s.must(batches.NewEnder(s.program, quiet).Look(s.t.Context())) }
 
 var _ = register([]Incident{{
-	Kind: problem.BatchBlocked, Cause: "old failures",
+	Kind: problem.BatchBlocked, Cause: "old failures", Leaves: problem.Failed,
 	begin: func(s *Shop) {
-		s.ago(2 * day) // the problem failed has ended by now
+		s.ago(2 * day)
 		s.fire(3)
 		s.must(s.program.Transaction(s.t.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
 			options := batch.Options{Name: s.Schedule, WaitForFailed: true}

@@ -83,9 +83,9 @@ var _ = register([]Incident{{
 	},
 	Advice: []Advice{{Command: "retry --", Delivers: 1}, {From: showFirst, Command: "retry --wait", Delivers: 1}},
 }, {
-	Kind: problem.FailureUnreceived, Cause: "a misspelled name",
+	Kind: problem.FailureUnreceived, Cause: "a misspelled name", Leaves: problem.Failed,
 	begin: func(s *Shop) {
-		s.ago(2 * day) // the problem failed has ended by now
+		s.ago(2 * day)
 		s.fire(2)
 		claims := s.take(s.claim(2))
 		s.end(claims[:1], failed)
