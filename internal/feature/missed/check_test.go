@@ -80,6 +80,12 @@ func TestAnEventThatNobodyReceivesIsReportedUntilItIsDismissed(t *testing.T) {
 		time.Sleep(400 * 24 * time.Hour)
 		defer start("shop", shop...)()
 		time.Sleep(2 * time.Minute)
+		for i := range 30 { // many expected names must not hide a new one
+			name := fmt.Sprint("audit.", i)
+			db.Exec(fmt.Sprintf(`INSERT INTO #missed (receiver, kind, event_id, event, recorded_at, confirmed)
+				VALUES ('', 'expected', %d, '%s', %s, true)`, 1000+i, name, db.Time(time.Now())))
+			fire(t.Context(), api, name)
+		}
 		fire(t.Context(), api, "order.canceled")
 		fire(t.Context(), db.Open(waybill.NewRegistry("billing")), "order.cancelled")
 		want("[1 event named order.cancelled]")

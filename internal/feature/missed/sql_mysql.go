@@ -31,11 +31,11 @@ var mysql = Statements{
 	Names: `
 SELECT name, COALESCE(service, ''), count(*) FROM waybill_event WHERE id > @after AND id <= @until GROUP BY 1, 2`,
 	Unreceived: `
-SELECT id FROM waybill_event AS e
- WHERE id > @after AND id <= @until AND name = @name AND service = @service AND suppressed IS NULL
+SELECT id, name, COALESCE(service, '') FROM waybill_event AS e
+ WHERE id > @after AND id <= @until AND suppressed IS NULL
    AND (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id LIMIT 1) IS NULL
    AND (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id LIMIT 1) IS NULL
- ORDER BY id LIMIT @n`,
+ ORDER BY id`,
 
 	Watches: `SELECT receiver, names FROM waybill_watch`,
 	Expect: `

@@ -24,11 +24,11 @@ var Postgres = Statements{
 	Names: `
 SELECT name, COALESCE(service, ''), count(*) FROM waybill.event WHERE id > @after::bigint AND id <= @until::bigint GROUP BY 1, 2`,
 	Unreceived: `
-SELECT id FROM waybill.event AS e
- WHERE id > @after::bigint AND id <= @until::bigint AND name = @name::text AND service = @service::text AND suppressed IS NULL
+SELECT id, name, COALESCE(service, '') FROM waybill.event AS e
+ WHERE id > @after::bigint AND id <= @until::bigint AND suppressed IS NULL
    AND (SELECT 1 FROM waybill.delivery WHERE event_id = e.id LIMIT 1) IS NULL
    AND (SELECT 1 FROM waybill.history WHERE event_id = e.id LIMIT 1) IS NULL
- ORDER BY id LIMIT @n::integer`,
+ ORDER BY id`,
 
 	Watches: `SELECT receiver, names FROM waybill.watch`,
 	Expect: `

@@ -34,11 +34,11 @@ var SQLite = Statements{
 	Names: `
 SELECT name, COALESCE(service, ''), count(*) FROM waybill_event WHERE id > @after AND id <= @until GROUP BY 1, 2`,
 	Unreceived: `
-SELECT id FROM waybill_event AS e
- WHERE id > @after AND id <= @until AND name = @name AND service = @service AND suppressed IS NULL
+SELECT id, name, COALESCE(service, '') FROM waybill_event AS e
+ WHERE id > @after AND id <= @until AND suppressed IS NULL
    AND (SELECT 1 FROM waybill_delivery INDEXED BY sqlite_autoindex_waybill_delivery_1 WHERE event_id = e.id LIMIT 1) IS NULL
    AND (SELECT 1 FROM waybill_history INDEXED BY waybill_history_event WHERE event_id = e.id LIMIT 1) IS NULL
- ORDER BY id LIMIT @n`,
+ ORDER BY id`,
 
 	Watches: `SELECT receiver, names FROM waybill_watch`,
 	Expect: `

@@ -112,6 +112,15 @@ func TestAFailureIsDealtWithOnceItsEventIsDelivered(t *testing.T) {
 	}
 }
 
+func TestTheStatusAdvisesNoRetryOfFailuresThatAreDealtWith(t *testing.T) {
+	eachShared(t, func(s shared) {
+		s.deliver(s.openFailing(0, ""), "bad.order")
+		s.deliver(s.openFailing(0, "crm.failed"), "bad.order", "bad.order")
+		s.wantFailed("1 delivery to crm failed for good")
+		s.wantFailed("by their ids")
+	})
+}
+
 // countingPrunes counts the batches.
 type countingPrunes struct {
 	store.Store

@@ -252,7 +252,7 @@ func (b *testBundle) works() store.Store {
 	afterTheRecording(st)
 	recorded, err := st.Deliveries(b.Context(), store.Filter{}) // the newest comes first
 	b.must(err)
-	if ids, err := st.FireAll(b.Context(), waybill.Envelope{Event: newEvent, DedupeKey: "order-1"}); !errors.Is(err, waybill.ErrDuplicate) {
+	if ids, err := st.FireAll(b.Context(), withKey("order", "order-1")); !errors.Is(err, waybill.ErrDuplicate) {
 		b.Errorf("with a recorded dedupe key: %v, %v", ids, err)
 	}
 	_, err = st.FireAll(b.Context(), newEvent)
@@ -286,4 +286,8 @@ func runOn(t *testing.T, kind string, test func(b *testBundle)) {
 		t.Parallel()
 		test(setup(t, kind))
 	})
+}
+
+func withKey(name, key string) waybill.Envelope {
+	return waybill.Envelope{Event: waybill.Event{Name: name, Payload: []byte("{}")}, DedupeKey: key}
 }
