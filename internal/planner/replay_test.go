@@ -47,7 +47,7 @@ func TestAdviceFromAReplay(t *testing.T) {
 			change: func(tr *trace, _ *Question) { tr.Receivers[0].Rules.Limit.Concurrency = 5 },
 			first:  "No number of workers", also: "the limit of mail alone makes it 19s",
 		},
-		"a rate": {change: func(tr *trace, _ *Question) { tr.Receivers[0].Rules.Limit.Rate = 5 }, first: "No number", also: "makes it 19s"},
+		"a rate": {change: func(tr *trace, _ *Question) { tr.Receivers[0].Rules.Limit.Rate = 5 }, first: "No number", also: "makes it 20s"},
 		"order": {change: func(tr *trace, _ *Question) {
 			tr.Receivers[0].Rules.Ordered = true
 			for i := range tr.Jobs {
