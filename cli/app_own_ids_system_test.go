@@ -158,13 +158,13 @@ func TestCancelAndRetryByOwnIDs(t *testing.T) {
 
 		p.outputHas("cancel --correlation-id kept --dry-run", "would be cancelled: 2")
 		p.outputHas("cancel --dedupe-key k2 --running --reason refund", "cancelled or interrupted: 2")
-		p.outputHas("cancel --correlation-id req", "cancelled: 4")
+		p.outputHas("cancel --correlation-id req", "cancelled: 5")
 		p.outputHas("cancel --correlation-id part --receiver b", "cancelled: 1")
 		p.outputHas("cancel --correlation-id part --event order.paid", "cancelled: 1")
 		p.outputHas("cancel 1 --dedupe-key k2", "cancelled: 0")
 		p.fails(1, []string{"no matching event has"}, "cancel", "--dedupe-key", "k2", "--event", "1")
 		p.fails(1, []string{"no matching event has"}, "cancel", "event", "1", "--dedupe-key", "k2")
-		p.arrives("a1 a5 b1 b8")
+		p.arrives("a1 a5 a8 b1 b8")
 		p.outputHas("show 3", "refund")
 
 		p.outputHas("retry --dedupe-key k2", "retried: 0")

@@ -87,8 +87,9 @@ func TestGoTransactionWithTwoKeysMeetsNoDeadlock(t *testing.T) {
 		t.Run(kind+"/relay", func(t *testing.T) {
 			t.Parallel()
 			b := setup(t, stores.Postgres(t, shop))
+			name := map[string]string{"ordered keys": "job", "dedupe keys": "other"}[kind]
 			b.db.Exec(`INSERT INTO #incoming (name, payload, dedupe_key)
-				SELECT 'job', json_build_object('Name', key || '2'), key FROM unnest('{a,b,c}'::text[]) AS key`)
+				SELECT '` + name + `', json_build_object('Name', key || '2'), key FROM unnest('{a,b,c}'::text[]) AS key`)
 			b.check(meet(b, func() error { b.once(); return nil }))
 			poll.Until(t, "no row waits", func() bool { b.once(); return b.state().Waiting == 0 })
 			b.wantLeft(0, 0)
