@@ -178,3 +178,5 @@ func BenchmarkDecode(b *testing.B) {
 		})
 	}
 }
+
+var _, _ = private{cents: 1}, node{node: nil} // only reflection sees these fields

@@ -13,7 +13,7 @@ import (
 	"github.com/waybill-go/waybill/waybilltest"
 )
 
-func TestDeferredTypeWaitsForAdvance(t *testing.T) {
+func TestOnlyTheDeferredTaskWaitsForAdvance(t *testing.T) {
 	onAllStores(t, func(b *testBundle) {
 		limited := true
 		b.mux.HandleFunc("mail", func(context.Context, *asynq.Task) error { return nil })
@@ -28,7 +28,7 @@ func TestDeferredTypeWaitsForAdvance(t *testing.T) {
 		limited = false
 		b.enqueue("sms")
 		b.enqueue("mail")
-		b.deliverAfter(0, waybilltest.Delivered{Succeeded: 1})
-		b.deliverAfter(2*time.Minute, waybilltest.Delivered{Succeeded: 2})
+		b.deliverAfter(0, waybilltest.Delivered{Succeeded: 2})
+		b.deliverAfter(2*time.Minute, waybilltest.Delivered{Succeeded: 1})
 	})
 }
