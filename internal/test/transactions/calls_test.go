@@ -17,6 +17,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/schedule"
 	"github.com/waybill-go/waybill/store"
@@ -186,6 +188,8 @@ var writes = map[string]func(s *shop) step{
 	},
 	"ops.HandOver": func(s *shop) step {
 		request := ops.HandOverRequest{Schedule: s.runFormer(), To: "billing"}
+		db := s.store.Tables()
+		s.must(owners.Write(context.Background(), db, declared.Fact{Kind: owners.ScheduleKind, Name: "invoices", Service: "billing"}.Set(db)))
 		return func(ctx context.Context) error { return errOf(ops.HandOver(ctx, s.store, request, byAnn)) }
 	},
 	"ops.Dismiss": func(s *shop) step {
