@@ -401,7 +401,9 @@ func (s *shop) undelivered() store.EventFilter {
 	return store.EventFilter{IDs: ids}
 }
 
+// old leaves two events, because a prune records one of its own, and only the counts are compared.
 func (s *shop) old() {
+	s.undelivered()
 	s.undelivered()
 	time.Sleep(time.Minute)
 }
