@@ -34,9 +34,13 @@
 //
 // The program doesn't run in a shell. If you need one, use a command such as {"/bin/sh", "-c", "jq .id | xargs …"}.
 //
-// The program runs in its own process group. When the run's context is cancelled, the group gets SIGTERM, followed by
-// SIGKILL a second later. When the program exits, the rest of the group is killed, so a process that should keep
-// running has to leave the group, for example with setsid. On Windows, only the program itself is killed.
+// The program runs in its own process group. If it exits with 0, the run lasts until the rest of that group has ended too,
+// so a script can end with "work &". Waybill can't see the exit codes of those processes, so wait for them in the script if
+// they matter. If the run times out while only they are left, the delivery fails without a retry, because the program
+// has already done its own work. A process that should outlive the run has to leave the group, for example with setsid.
+//
+// When the run's context is cancelled, the group gets SIGTERM, followed by SIGKILL a second later. If the program fails,
+// the rest of its group is killed. On Windows, Waybill only waits for the program itself, and only kills that.
 //
 // On Linux, the group is also killed if the worker is. Only a process that was started in the very first moment of the
 // run can survive that. It still gets the whole payload, because standard input is filled before the program starts,

@@ -5,6 +5,7 @@ package execreceiver_test
 import (
 	"context"
 	"errors"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -92,20 +93,58 @@ func TestProgramThatIgnoresSIGTERMIsKilled(t *testing.T) {
 	gone(t, dir, "child")
 }
 
-// TestRemainingProcessesAreKilled even if they keep the output open.
-func TestRemainingProcessesAreKilled(t *testing.T) {
+func TestFailureKillsTheRemainingProcesses(t *testing.T) {
 	t.Parallel()
-	for script, want := range map[string]string{
-		`sleep 6000 & echo $! >child; exit 0`:                                   "",
-		`(trap '' TERM; exec sleep 6000) & echo $! >child; echo no >&2; exit 3`: "sh exited with code 3: no",
+	config := shell(t, `(trap '' TERM; exec sleep 6000) & echo $! >child; echo no >&2; exit 3`)
+	if got, want := errorText(run(t, config, delivery())), "sh exited with code 3: no"; got != want {
+		t.Errorf("the run returned %q, want %q", got, want)
+	}
+	gone(t, config.Dir, "child")
+}
+
+// afterExit waits until the script that has started it is gone.
+const afterExit = `while kill -0 $$ 2>/dev/null; do sleep 0.01; done; `
+
+func TestRunLastsUntilTheChildrenHaveEnded(t *testing.T) {
+	t.Parallel()
+	for _, script := range []string{
+		`(` + afterExit + `sleep 0.2; echo still open && echo 1 >done) &`,
+		`(` + afterExit + `(sleep 0.2; echo 1 >done) &) >/dev/null 2>&1 &`,
 	} {
-		config := shell(t, script)
-		d := delivery()
-		err := run(t, config, d) // the child would sleep until after the end of the tests
-		if got := errorText(err); got != want {
-			t.Errorf("%s: the run returned %q, want %q", script, got, want)
+		config, d := shell(t, script), delivery()
+		d.Lease = 20 * time.Millisecond // for the shortest killDelay
+		if err := run(t, config, d); err != nil || !exists(config.Dir, "done") {
+			t.Errorf("%s: the run returned %v, and its child has finished: %t", script, err, exists(config.Dir, "done"))
 		}
-		gone(t, config.Dir, "child")
+	}
+}
+
+// Only a timeout is final, because a stop or a lost lease says nothing about the child.
+func TestRunThatEndsBeforeItsChild(t *testing.T) {
+	t.Parallel()
+	const script = `sh -c 'trap "" TERM; echo $$ >child; while kill -0 $0 2>/dev/null; do sleep 0.01; done; echo 1 >ready; exec sleep 600' $$ &`
+	for cause, final := range map[error]bool{waybill.ErrTimeout: true, waybill.ErrStopping: false, waybill.ErrLeaseLost: false} {
+		dir, _, err := end(t, script, time.Second, cause)
+		if !errors.Is(err, cause) || waybill.IsPermanent(err) != final {
+			t.Errorf("after %q, the run returned %v, which is permanent: %t", cause, err, waybill.IsPermanent(err))
+		}
+		gone(t, dir, "child")
+	}
+}
+
+// The parent of the zombie has left the group and never waits for it, like process 1 of some containers.
+func TestZombieDoesNotProlongARun(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux shows zombies in /proc")
+	}
+	config, d := shell(t, `sh -c 'echo $$ >child; sleep 0.2 & exec setsid sleep 600' >/dev/null 2>&1 &`), delivery()
+	config.Timeout = time.Minute
+	if err := run(t, config, d); err != nil {
+		t.Errorf("the run returned %v", err)
+	}
+	if err := exitOf("kill", "-KILL", strings.TrimSpace(read(t, config.Dir, "child"))); err != nil {
+		t.Error(err)
 	}
 }
 

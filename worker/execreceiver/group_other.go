@@ -3,6 +3,7 @@
 package execreceiver
 
 import (
+	"context"
 	"os"
 	"os/exec"
 )
@@ -16,3 +17,5 @@ func terminate(leader *os.Process) error { return leader.Kill() }
 func kill(leader *os.Process) error { return leader.Kill() }
 
 func reap(*os.Process) {}
+
+func awaitGroup(context.Context, *os.Process) bool { return true }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -129,16 +129,62 @@ func (s *strays) reap(now time.Time) {
 // zombies returns the children of this process that have ended. It ignores those in the group of
 // this process, because Go code has started them and can wait for them late.
 func zombies() (pids []int) {
-	files, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, path := range files {
-		stat, _ := os.ReadFile(path) // as in "7 (name) Z 1 7 …"
-		var state string
-		var parent, group int
-		_, err := fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &parent, &group)
-		if err == nil && state == "Z" && parent == os.Getpid() && group != syscall.Getpgrp() {
-			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
-			pids = append(pids, pid)
+	for _, p := range processes() {
+		if p.isZombie && p.parent == os.Getpid() && p.group != syscall.Getpgrp() {
+			pids = append(pids, p.id)
 		}
 	}
 	return pids
+}
+
+// group finds out whether only zombies are left in a process group. They still accept signals, and in a container,
+// process 1 may never remove them.
+type group struct {
+	id      int
+	running int   // a member at the last call, so that a long wait doesn't keep reading all processes
+	zombies []int // at the last call
+}
+
+// haveEnded needs two calls that find the same zombies, because a member can start another one and end during a call.
+func (g *group) haveEnded() bool {
+	if p := readProcess(g.running); p.group == g.id && !p.isZombie {
+		return false
+	}
+	before := g.zombies
+	g.zombies = nil
+	for _, p := range processes() {
+		switch {
+		case p.group != g.id:
+		case p.isZombie:
+			g.zombies = append(g.zombies, p.id)
+		default:
+			g.running, g.zombies = p.id, nil
+			return false
+		}
+	}
+	return len(before) > 0 && slices.Equal(before, g.zombies)
+}
+
+type process struct {
+	id, parent, group int
+	isZombie          bool
+}
+
+func processes() (all []process) {
+	entries, _ := os.ReadDir("/proc")
+	for _, entry := range entries {
+		if id, err := strconv.Atoi(entry.Name()); err == nil {
+			all = append(all, readProcess(id))
+		}
+	}
+	return all
+}
+
+// readProcess returns only the id if there is no such process.
+func readProcess(id int) process {
+	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id)) // as in "7 (name) Z 1 7 …"
+	p, state := process{id: id}, ""
+	_, _ = fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &p.parent, &p.group)
+	p.isZombie = state == "Z"
+	return p
 }

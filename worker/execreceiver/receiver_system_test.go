@@ -135,7 +135,7 @@ func TestPayloadThatIsNotRead(t *testing.T) {
 		{"exec <&-; exit 0", true},
 		{"exit 3", false},
 		{"head -c 100 >/dev/null", true},
-		{"sleep 6000 & exit 0", true}, // keeps standard input open until after the end of the tests
+		{"sleep 0.1 & exit 0", true},
 	} {
 		d := delivery()
 		d.Event.Payload = bytes.Repeat([]byte("1234567 "), 1<<17)
