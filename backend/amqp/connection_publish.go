@@ -71,7 +71,7 @@ func (p *publisher) prepare(ctx context.Context, queue string) error {
 }
 
 // publishing is a message to publish, and what became of it. In a batch, messages with the
-// flag mandatory need different MessageIds.
+// flag mandatory need different returnIDs.
 type publishing struct {
 	exchange, key string
 	mandatory     bool
@@ -81,6 +81,11 @@ type publishing struct {
 	outcome outcome
 	confirm *amqp.DeferredConfirmation
 }
+
+// returnID is what identifies a message that RabbitMQ returns.
+type returnID struct{ exchange, key, messageID string }
+
+func (m *publishing) returnID() returnID { return returnID{m.exchange, m.key, m.MessageId} }
 
 // isLate reports whether m must stay unsent, because another process may have published it and later messages.
 func (m *publishing) isLate() bool {
@@ -233,7 +238,7 @@ func (p *publisher) setOutcomes(batch []*publishing, late bool) (err error) {
 	for i, m := range batch {
 		switch {
 		case m.confirm == nil:
-		case m.mandatory && back[m.MessageId]:
+		case m.mandatory && back[m.returnID()]:
 			m.outcome = returned
 		case answered[i] && m.confirm.Acked():
 			m.outcome = confirmed
@@ -252,15 +257,15 @@ func (p *publisher) setOutcomes(batch []*publishing, late bool) (err error) {
 }
 
 // readReturns returns the ids of the messages that RabbitMQ has returned.
-func (p *publisher) readReturns() map[string]bool {
-	ids := make(map[string]bool)
+func (p *publisher) readReturns() map[returnID]bool {
+	ids := make(map[returnID]bool)
 	for {
 		select {
 		case message, ok := <-p.returns:
 			if !ok {
 				return ids
 			}
-			ids[message.MessageId] = true
+			ids[returnID{message.Exchange, message.RoutingKey, message.MessageId}] = true
 		default:
 			return ids
 		}

@@ -15,7 +15,7 @@ import (
 // Outbox simply repeated such a batch, one queue would stop all others. RabbitMQ does not name the queue
 // that fails. So the Outbox keeps failures apart by route: the values of a message that select its queues.
 // After a batch has failed, it publishes the messages alone until the route at fault is known. Then one
-// message at a time tries that route, and the others of the route wait in the database.
+// message at a time tries that route, and the others of the route wait in the database, in a [line].
 
 const (
 	longestRouteWait = time.Minute

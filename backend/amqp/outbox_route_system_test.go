@@ -4,8 +4,11 @@ package amqp_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -179,4 +182,132 @@ func TestOutboxSendsDelayedMessageOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (s *shop) publishNumbers(exchange, key string, mandatory bool, from, to int) {
+	s.Helper()
+	wantNoError(s, s.transact(func(ctx context.Context, tx waybill.Tx) (err error) {
+		for i := from; i < to && err == nil; i++ {
+			err = s.Publish(ctx, tx, exchange, key, mandatory, false, text(strconv.Itoa(i)))
+		}
+		return err
+	}))
+}
+
+// awaitTried waits until n messages have been published or postponed.
+func (s *shop) awaitTried(n int) {
+	s.Helper()
+	poll.Until(s, "all messages have been tried", func() bool {
+		rows, err := s.store.Deliveries(s.Context(), store.Filter{Limit: -1})
+		wantNoError(s, err)
+		untried := func(d store.Delivery) bool { return d.LastError == "" && !d.Status.Settled() }
+		return len(rows) == n && !slices.ContainsFunc(rows, untried)
+	})
+}
+
+func (s *shop) wantNumbers(from, to int) {
+	s.Helper()
+	for i := from; i < to; i++ {
+		s.want(strconv.Itoa(i))
+	}
+}
+
+// consumeMails declares the queue "mails".
+func (s *shop) consumeMails() {
+	s.Helper()
+	_, err := s.channel.QueueDeclare("mails", false, false, true, false, nil)
+	wantNoError(s, err)
+	s.consumed, err = s.channel.Consume("mails", "", true, true, false, false, nil)
+	wantNoError(s, err)
+}
+
+func TestOutboxCancelsMessagesWithoutASubscriber(t *testing.T) {
+	t.Parallel()
+	onEachStore(t, func(s *shop) {
+		wantNoError(s, s.channel.ExchangeDeclare("news", "direct", true, false, false, false, nil))
+		q, err := s.channel.QueueDeclare("", false, false, true, false, nil)
+		wantNoError(s, errors.Join(err, s.channel.QueueBind(q.Name, "read", "news", false, nil)))
+		routes := [][2]string{{"news", "unread"}, {"news", "read"}, {"", "amq.gen-gone"}, {"news", "read"}}
+		for _, r := range routes {
+			wantNoError(s, s.PublishNow(s.Context(), r[0], r[1], false, false, amqp091.Publishing{MessageId: "the same"}))
+		}
+		s.run(s.Outbox)
+		s.settled()
+		rows, err := s.store.Deliveries(s.Context(), store.Filter{})
+		wantNoError(s, err)
+		slices.Reverse(rows)
+		for i, r := range routes {
+			want, reason := waybill.Cancelled, "no queue"
+			if r[1] == "read" {
+				want, reason = waybill.Succeeded, ""
+			}
+			if d := rows[i]; d.Status != want || !strings.Contains(d.LastError, reason) {
+				s.Errorf("the message for %q is %s: %s", r, d.Status, d.LastError)
+			}
+		}
+	})
+}
+
+// The last messages are published when the route already works, and while the first one is waiting for its retry.
+func TestOutboxKeepsTheOrderOfAFailedRoute(t *testing.T) {
+	t.Parallel()
+	bind := func(s *shop) {
+		s.consumeMails()
+		wantNoError(s, s.channel.ExchangeDeclare("late", "direct", true, false, false, false, nil))
+		wantNoError(s, s.channel.QueueBind("mails", "mails", "late", false, nil))
+	}
+	for name, c := range map[string]struct {
+		exchange string
+		restarts bool
+		mend     func(*shop)
+	}{
+		"no queue":          {"", false, (*shop).consumeMails},
+		"no exchange":       {"late", false, bind},
+		"another publisher": {"", true, (*shop).consumeMails},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			onEachStore(t, func(s *shop) {
+				stop := s.run(s.Outbox)
+				for i := range 3 {
+					s.publishNumbers(c.exchange, "mails", c.exchange != "", 10*i, 10*i+10)
+					s.awaitTried(10*i + 10)
+				}
+				s.place("other", "not held up")
+				s.want("not held up")
+				if c.restarts {
+					stop()
+				}
+				c.mend(s)
+				s.publishNumbers(c.exchange, "mails", c.exchange != "", 30, 40)
+				if c.restarts {
+					s.run(s.newOutbox(s.open()))
+				}
+				s.wantNumbers(0, 40)
+			})
+		})
+	}
+}
+
+// More messages wait than one claim takes.
+func TestOutboxGoesOnWhenTheFirstMessageIsCancelled(t *testing.T) {
+	t.Parallel()
+	onEachStore(t, func(s *shop) {
+		const n = 1200
+		s.publishNumbers("", "mails", false, 0, 1)
+		s.run(s.Outbox)
+		s.awaitTried(1)
+		first, err := s.store.Deliveries(s.Context(), store.Filter{})
+		wantNoError(s, err)
+		s.publishNumbers("", "mails", false, 1, n)
+		s.awaitTried(n)
+		poll.Until(s, "the first message is cancelled", func() bool {
+			_, _, err := s.store.Cancel(s.Context(), store.Filter{IDs: []int64{first[0].ID}})
+			wantNoError(s, err)
+			rows, err := s.store.Deliveries(s.Context(), store.Filter{IDs: []int64{first[0].ID}})
+			return err == nil && rows[0].Status == waybill.Cancelled
+		})
+		s.consumeMails()
+		s.wantNumbers(1, n)
+	})
 }

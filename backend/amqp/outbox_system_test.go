@@ -246,7 +246,7 @@ func TestOutboxRetriesMandatoryMessage(t *testing.T) {
 		}
 		poll.Until(s, "an attempt fails", func() bool {
 			attempts, err := s.store.History(s.Context(), store.HistoryFilter{})
-			return err == nil && len(attempts) > 0 && strings.Contains(attempts[0].Error, `exchange "" with key "mails"`)
+			return err == nil && len(attempts) > 0 && strings.Contains(attempts[0].Error, `declare the queue "mails"`)
 		})
 		if _, err := s.channel.QueueDeclare("mails", false, false, true, false, nil); err != nil {
 			s.Fatal(err)

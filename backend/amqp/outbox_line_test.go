@@ -1,0 +1,54 @@
+package amqp
+
+import (
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/waybilltest"
+)
+
+// Otherwise the first message would either fail for good within an hour, or hold up its route for an hour.
+func TestFailedRouteIsProbedWithoutUsingUpAttempts(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		st, broker := waybilltest.SQLite(t, waybill.NewRegistry("shop")), new(peer)
+		outbox, err := NewOutbox(st, "amqp://peer", OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		st.Info().Registry.Receiver(outboxName).Backoff = waybill.Backoff{Base: time.Hour, Max: time.Hour}
+		broker.alter = func(method uint32, answer []byte) ([]byte, time.Duration) {
+			if method == methodPublish {
+				answer[10] = 120 // basic.nack, as for a full queue
+			}
+			return answer, 0
+		}
+		connection := broker.open(t, "amqp")
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() { _ = outbox.runOn(t.Context(), connection) })
+		for range 3 {
+			if err := outbox.PublishNow(t.Context(), "", "mails", false, false, amqp.Publishing{}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(100 * time.Second)
+		}
+		if attempts, err := st.History(t.Context(), store.HistoryFilter{}); len(attempts) != 1 {
+			t.Errorf("%d attempts, want only the first message's first one: %v", len(attempts), err)
+		}
+		broker.mu.Lock()
+		broker.alter = nil
+		broker.mu.Unlock()
+		time.Sleep(longestRouteWait + 10*time.Second)
+		if rows, err := st.Deliveries(t.Context(), store.Filter{Status: waybill.Succeeded}); len(rows) != 3 {
+			t.Errorf("%d of 3 messages have been published: %v", len(rows), err)
+		}
+	})
+}
