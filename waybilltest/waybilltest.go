@@ -48,7 +48,7 @@ func SQLite(t testing.TB, reg *waybill.Registry) *sqlite.Store {
 	return SQLiteWith(t, reg, sqlite.Options{})
 }
 
-// SQLiteWith is SQLite with the options of your program, such as StandardTimes. Logger defaults to the test's output.
+// SQLiteWith is SQLite with the options of your program, such as Namespace. Logger defaults to the test's output.
 func SQLiteWith(t testing.TB, reg *waybill.Registry, options sqlite.Options) *sqlite.Store {
 	t.Helper()
 	options.Logger = cmp.Or(options.Logger, newLogger(t))

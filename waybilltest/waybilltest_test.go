@@ -366,17 +366,11 @@ func (f *fatalTest) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-func TestSQLiteWithHasTheProgramsFormatOfTimes(t *testing.T) {
+func TestSQLiteWithHasTheProgramsOptions(t *testing.T) {
 	t.Parallel()
-	at := time.Date(2026, 12, 29, 9, 5, 2, 0, time.UTC)
-	for want, st := range map[string]*sqlite.Store{
-		"2026-12-29 09:05:02 +0000 UTC": waybilltest.SQLite(t, waybill.NewRegistry("shop")),
-		"2026-12-29 09:05:02+00:00":     waybilltest.SQLiteWith(t, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true}),
-	} {
-		var got string
-		if err := st.DB().QueryRow(`SELECT ?`, at).Scan(&got); err != nil || got != want {
-			t.Errorf("the time is written as %q, want %q: %v", got, want, err)
-		}
-		waybilltest.Advance(t, st, time.Hour)
+	st := waybilltest.SQLiteWith(t, waybill.NewRegistry("shop"), sqlite.Options{Namespace: "jobs"})
+	if got := st.Info().Namespace; got != "jobs" {
+		t.Errorf("the namespace is %q", got)
 	}
+	waybilltest.Advance(t, st, time.Hour)
 }

@@ -38,7 +38,7 @@ func ExampleMiddleware() {
 		stop() // only because the example ends here
 		return nil
 	})
-	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
+	store, err := sqlite.Open(ctx, ":memory:", reg)
 	if err != nil {
 		log.Fatal(err)
 	}

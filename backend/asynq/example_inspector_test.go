@@ -24,7 +24,7 @@ func ExampleInspector() {
 	}
 	defer server.Close()
 	redis := asynq.RedisClientOpt{Addr: server.Addr()}
-	store, err := sqlite.Open(ctx, ":memory:", waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true})
+	store, err := sqlite.Open(ctx, ":memory:", waybill.NewRegistry("shop"))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -35,7 +35,7 @@ func ExampleOpen() {
 		fmt.Println("receipt for order", order.ID)
 		return nil
 	})
-	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
+	store, err := sqlite.Open(ctx, ":memory:", reg)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -50,7 +50,7 @@ func run(ctx context.Context, listener net.Listener, path string) error {
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
-	store, err := sqlite.Open(ctx, path, reg, sqlite.Options{StandardTimes: true})
+	store, err := sqlite.Open(ctx, path, reg)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func openShop(ctx context.Context) *sqlite.Store {
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
 	waybill.On(reg, "mail.receipt", sendReceipt)
-	st, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true}) // a file's path, outside of tests
+	st, err := sqlite.Open(ctx, ":memory:", reg) // a file's path, outside of tests
 	if err != nil {
 		log.Fatal(err)
 	}

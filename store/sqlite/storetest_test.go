@@ -26,9 +26,8 @@ func TestStoreOnAFile(t *testing.T) {
 func newHarness(t *testing.T, path string, reg *waybill.Registry, namespace string) storetest.Harness {
 	sqlitetest.Migrate(t, path, namespace)
 	st := openFile(t, path, reg, sqlite.Options{
-		Namespace:     namespace,
-		Timeout:       time.Minute, // with -race, 20,000 rows take long
-		StandardTimes: true,        // most other tests have the other format
+		Namespace: namespace,
+		Timeout:   time.Minute, // with -race, 20,000 rows take long
 	})
 	return storetest.Harness{
 		Store: st, SetClock: st.SetClockOffset,

@@ -8,10 +8,9 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
-	"github.com/waybill-go/waybill/store/sqlite"
 )
 
-func TestStandardTimes(t *testing.T) {
+func TestSQLiteCanReadTheProgramsTimes(t *testing.T) {
 	t.Parallel()
 	const (
 		ofGo     = "2026-12-29 09:05:02.01 +0100 CET"
@@ -19,24 +18,23 @@ func TestStandardTimes(t *testing.T) {
 	)
 	at := time.Date(2026, 12, 29, 9, 5, 2, 1e7, time.FixedZone("CET", 3600))
 	bubble.Test(t, func(t *testing.T) {
-		for option, want := range map[bool]string{false: ofGo + " on no day", true: standard + " on 2026-12-29"} {
-			for _, path := range []string{":memory:", filepath.Join(t.TempDir(), "shop.db")} {
-				db := sqlitetest.File(t, path, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: option}).DB()
-				var stored string
-				var read [3]time.Time
-				if _, err := db.Exec(`CREATE TABLE times (own datetime, of_go datetime, standard datetime)`); err != nil {
-					t.Fatal(err)
-				}
-				if _, err := db.Exec(`INSERT INTO times VALUES (?, ?, ?)`, at, ofGo, standard); err != nil {
-					t.Fatal(err)
-				}
-				row := db.QueryRow(`SELECT own || ' on ' || ifnull(date(own), 'no day'), * FROM times`)
-				if err := row.Scan(&stored, &read[0], &read[1], &read[2]); err != nil {
-					t.Fatal(err)
-				}
-				if stored != want || !read[0].Equal(at) || !read[1].Equal(at) || !read[2].Equal(at) {
-					t.Errorf("StandardTimes %t in %s: stored %q, want %q; read %v", option, path, stored, want, read)
-				}
+		const want = standard + " on 2026-12-29"
+		for _, path := range []string{":memory:", filepath.Join(t.TempDir(), "shop.db")} {
+			db := sqlitetest.File(t, path, waybill.NewRegistry("shop")).DB()
+			var stored string
+			var read [3]time.Time
+			if _, err := db.Exec(`CREATE TABLE times (own datetime, of_go datetime, standard datetime)`); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := db.Exec(`INSERT INTO times VALUES (?, ?, ?)`, at, ofGo, standard); err != nil {
+				t.Fatal(err)
+			}
+			row := db.QueryRow(`SELECT own || ' on ' || ifnull(date(own), 'no day'), * FROM times`)
+			if err := row.Scan(&stored, &read[0], &read[1], &read[2]); err != nil {
+				t.Fatal(err)
+			}
+			if stored != want || !read[0].Equal(at) || !read[1].Equal(at) || !read[2].Equal(at) {
+				t.Errorf("%s: stored %q, want %q; read %v", path, stored, want, read)
 			}
 		}
 	})

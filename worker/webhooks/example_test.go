@@ -48,7 +48,7 @@ func ExampleOn() {
 		AllowNetworks: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}, // only for this test server
 	})
 
-	store, err := sqlite.Open(ctx, ":memory:", reg, sqlite.Options{StandardTimes: true})
+	store, err := sqlite.Open(ctx, ":memory:", reg)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -215,12 +215,10 @@ func TestWrongDueAtCanBeCorrected(t *testing.T) {
 	})
 }
 
-func TestStandardTimesInIncomingRows(t *testing.T) {
+func TestGoTimesInIncomingRows(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		db := stores.SQLite(t, shop)
-		db.StandardTimes = true
-		b := setup(t, db)
+		b := setup(t, stores.SQLite(t, shop))
 		for _, zone := range []*time.Location{time.UTC, time.FixedZone("", 19800), time.FixedZone("my zone", -3600)} {
 			b.db.Exec(`INSERT INTO #incoming (name, payload, due_at, occurred_at) VALUES ('job', '{"Name": "a1"}', $1, $1)`, friday.In(zone))
 		}

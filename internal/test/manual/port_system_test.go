@@ -50,7 +50,7 @@ func openStore(ctx context.Context, driver, address string, reg *waybill.Registr
 	case "mysql":
 		st, err = mysql.New(address, reg)
 	case "sqlite":
-		return sqlite.Open(ctx, address, reg, sqlite.Options{StandardTimes: true}) // migrates by itself
+		return sqlite.Open(ctx, address, reg) // migrates by itself
 	default:
 		err = fmt.Errorf("unknown driver %q", driver)
 	}

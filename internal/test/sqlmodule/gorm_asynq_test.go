@@ -36,7 +36,7 @@ func openOnPool(pool *pgxpool.Pool) (*gorm.DB, error) {
 }
 
 func openShop(ctx context.Context, path string) (store.Store, *gorm.DB, error) {
-	st, err := sqlite.Open(ctx, path, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true})
+	st, err := sqlite.Open(ctx, path, waybill.NewRegistry("shop"))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -155,7 +155,7 @@ func TestGORMWithAsynqOutboxOnSQLite(t *testing.T) {
 		ID        int64
 		CreatedAt time.Time
 	}
-	must(0, migrateModels(db, &sale{}))
+	must(0, db.AutoMigrate(&sale{}))
 
 	redis := must(asynq.ParseRedisURI(services.OwnRedis(t).URL))
 	config := asynq.Config{TaskCheckInterval: 20 * time.Millisecond, LogLevel: asynq.FatalLevel}

@@ -3,6 +3,7 @@
 package sqlmodule_test
 
 import (
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -21,7 +22,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/sqlmodule/port"
-	"github.com/waybill-go/waybill/store/sqlite"
 	"github.com/waybill-go/waybill/waybilltest"
 )
 
@@ -134,16 +134,6 @@ func TestWhatAPortChangesForGORM(t *testing.T) {
 	expectExample(t, "port/mattn/main.go", "sqlite-gorm.md", "Translated errors")
 }
 
-func migrateModels(db *gorm.DB, models ...any) error {
-	return db.Connection(func(conn *gorm.DB) error {
-		conn = conn.Session(&gorm.Session{NewDB: true})
-		if err := conn.Exec("PRAGMA foreign_keys = OFF").Error; err != nil {
-			return err
-		}
-		return errors.Join(conn.AutoMigrate(models...), conn.Exec("PRAGMA foreign_keys = ON").Error)
-	})
-}
-
 // checkedCustomer is the next version of port.Customer.
 type checkedCustomer struct {
 	ID int64 `gorm:"check:id > 0"`
@@ -152,28 +142,32 @@ type checkedCustomer struct {
 func (checkedCustomer) TableName() string { return "customers" }
 
 // GORM drops a table to add a constraint to it.
-func TestAutoMigrateWithForeignKeys(t *testing.T) {
+func TestAutoMigrateKeepsChildRows(t *testing.T) {
 	t.Parallel()
-	expectExample(t, "gorm_port_test.go", "sqlite-gorm.md", "Migrate without foreign keys")
-	for orders, migrate := range map[string]func(*gorm.DB, ...any) error{"0": (*gorm.DB).AutoMigrate, "1": migrateModels} {
-		st, _ := openSQLite(t, filepath.Join(t.TempDir(), "shop.db"))
-		db := must(gorm.Open(gormsqlite.Dialector{Conn: st.DB()}, port.Config()))
+	for _, prepare := range []bool{false, true} {
+		st := openSQLite(t, filepath.Join(t.TempDir(), "shop.db"))
+		config := port.Config()
+		config.PrepareStmt = prepare
+		db := must(gorm.Open(gormsqlite.Dialector{Conn: st.DB()}, config))
 		if err := errors.Join(
-			migrate(db, &port.Customer{}, &port.Order{}),
+			db.AutoMigrate(&port.Customer{}, &port.Order{}),
 			db.Create(&port.Customer{Orders: []port.Order{{}}}).Error,
-			migrate(db, &checkedCustomer{}),
+			db.AutoMigrate(&checkedCustomer{}),
 		); err != nil {
 			t.Fatal(err)
 		}
-		expectTrue(t, st.DB(), "count(*) = "+orders+" FROM orders")
-		expectTrue(t, st.DB(), "foreign_keys FROM pragma_foreign_keys")
+		expectTrue(t, st.DB(), "sql LIKE '%id > 0%' FROM sqlite_schema WHERE name = 'customers'")
+		expectTrue(t, st.DB(), "count(*) = 1 FROM orders")
+		must(st.DB().Exec(`DELETE FROM customers`))
+		expectTrue(t, st.DB(), "count(*) = 0 FROM orders")
 	}
 }
 
 func TestConvertStoredTimes(t *testing.T) {
 	t.Parallel()
-	old := waybilltest.SQLite(t, waybill.NewRegistry("shop")).DB()
-	standard := waybilltest.SQLiteWith(t, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true}).DB()
+	old := must(sql.Open("sqlite", filepath.Join(t.TempDir(), "shop.db"))) // with the driver's default format
+	defer old.Close()
+	standard := waybilltest.SQLite(t, waybill.NewRegistry("shop")).DB()
 	must(old.Exec(`CREATE TABLE orders (created_at datetime, want text)`))
 	at := time.Date(2026, 12, 29, 9, 5, 2, 0, time.UTC)
 	for _, value := range []any{

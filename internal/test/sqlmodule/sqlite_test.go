@@ -3,13 +3,14 @@
 package sqlmodule_test
 
 import (
-	"bytes"
 	"context"
 	"database/sql"
 	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hibiken/asynq"
@@ -27,15 +28,12 @@ import (
 
 const secondLibrary = "another SQLite library"
 
-// openSQLite returns a store and the warnings of Open.
-func openSQLite(t *testing.T, path string) (st *sqlite.Store, warnings string) {
+func openSQLite(t *testing.T, path string) *sqlite.Store {
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
-	var log bytes.Buffer
-	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
-	st = must(sqlite.Open(t.Context(), path, reg, sqlite.Options{StandardTimes: true, Logger: slog.New(handler)}))
+	st := must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Logger: slog.New(slog.DiscardHandler)}))
 	t.Cleanup(func() { st.Close() })
-	return st, log.String()
+	return st
 }
 
 func TestTransactionOfSecondSQLiteLibrary(t *testing.T) {
@@ -44,7 +42,7 @@ func TestTransactionOfSecondSQLiteLibrary(t *testing.T) {
 		t.Run(driver, func(t *testing.T) {
 			t.Parallel()
 			ctx, path := t.Context(), filepath.Join(t.TempDir(), "shop.db")
-			st, _ := openSQLite(t, path)
+			st := openSQLite(t, path)
 			tasks := must(waybillasynq.NewOutbox(st, must(asynq.ParseRedisURI(services.OwnRedis(t).URL)), asynq.Config{}))
 			messages := must(waybillamqp.NewOutbox(st, "amqp://127.0.0.1")) // connects only in Run
 			expect := func(call string, err error) {
@@ -91,7 +89,7 @@ func TestMigrationWithSecondSQLiteLibrary(t *testing.T) {
 	t.Parallel()
 	for driver, harmful := range map[string]bool{"sqlite3": true, "sqlite": false} {
 		path := filepath.Join(t.TempDir(), "shop.db")
-		st, _ := openSQLite(t, path)
+		st := openSQLite(t, path)
 		pool := must(sql.Open(driver, path))
 		must(pool.Exec(schema))
 		pool.Close()
@@ -104,14 +102,131 @@ func TestMigrationWithSecondSQLiteLibrary(t *testing.T) {
 	}
 }
 
-func TestOpenWarnsOfSecondSQLiteLibrary(t *testing.T) {
-	t.Parallel()
-	_, warnings := openSQLite(t, filepath.Join(t.TempDir(), "shop.db"))
-	if !strings.Contains(warnings, secondLibrary) || !strings.Contains(warnings, "driver=sqlite3") {
-		t.Errorf("the warnings are %q", warnings)
+func expectRefusal(t *testing.T, call string, err error) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), secondLibrary) {
+		t.Errorf("%s returned %v, want the error for another library", call, err)
 	}
-	if _, warnings := openSQLite(t, ":memory:"); warnings != "" {
-		t.Errorf("without a file, the warnings are %q", warnings)
+}
+
+// A program has added the store, but still opens the file with GORM's own driver.
+func TestStoreLeavesTheFileToASecondLibrary(t *testing.T) {
+	t.Parallel()
+	for _, setup := range []string{"GORM first", "store first", "GORM doesn't keep connections"} {
+		t.Run(setup, func(t *testing.T) {
+			t.Parallel()
+			ctx, path := t.Context(), filepath.Join(t.TempDir(), "shop.db")
+			openGORM := sync.OnceValue(func() *gorm.DB {
+				return must(gorm.Open(gormsqlite.Open(path), &gorm.Config{Logger: logger.Discard}))
+			})
+			if setup == "GORM first" {
+				openGORM()
+			}
+			st := openSQLite(t, path)
+			prepared := must(st.DB().Prepare(`DELETE FROM waybill_event`))
+			db := openGORM()
+			pool := must(db.DB())
+			defer pool.Close()
+			if setup == "GORM doesn't keep connections" {
+				pool.SetMaxIdleConns(0)
+			}
+			if err := db.AutoMigrate(&order{}); err != nil {
+				t.Fatal(err)
+			}
+
+			_, err := st.FireNow(ctx, orderPlaced{})
+			expectRefusal(t, "FireNow", err)
+			expectRefusal(t, "Check", st.Check(ctx))
+			_, err = st.Now(ctx)
+			expectRefusal(t, "a query", err)
+			_, err = st.DB().Exec(`DELETE FROM waybill_event`)
+			expectRefusal(t, "Exec", err)
+			_, err = prepared.Exec()
+			expectRefusal(t, "a prepared statement", err)
+
+			var requests sync.WaitGroup
+			requests.Go(func() {
+				for range 100 {
+					_, _ = st.FireNow(ctx, orderPlaced{})
+				}
+				st.Close()
+			})
+			for id := range int64(200) {
+				if id == 100 {
+					requests.Wait()
+				}
+				if err := db.Create(&order{ID: id + 1}).Error; err != nil {
+					t.Error(err)
+					break
+				}
+			}
+			requests.Wait()
+
+			// What a kill would leave behind.
+			copied := t.TempDir()
+			run(t, "cp", "-R", filepath.Dir(path)+"/.", copied)
+			after := openSQLite(t, filepath.Join(copied, "shop.db")).DB()
+			expectTrue(t, after, "integrity_check = 'ok' FROM pragma_integrity_check")
+			expectTrue(t, after, "count(*) = 200 FROM shop_order")
+		})
+	}
+}
+
+func TestOpenRefusesAFileThatASecondLibraryUses(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "shop.db")
+	openSQLite(t, path).Close()
+	pool := must(sql.Open("sqlite3", path))
+	defer pool.Close()
+	must(pool.Exec(schema))
+	_, err := sqlite.Open(t.Context(), path, waybill.NewRegistry("shop"))
+	expectRefusal(t, "Open", err)
+	if _, err := os.Stat(path + "-wal"); err != nil {
+		t.Errorf("the other library has lost its log: %v", err)
+	}
+}
+
+func TestCommitIsRefusedOnceASecondLibraryHasTheFile(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "shop.db")
+	st := openSQLite(t, path)
+	tx := must(st.DB().Begin())
+	must(st.Fire(t.Context(), waybill.FromSQL(tx), orderPlaced{}))
+	pool := must(sql.Open("sqlite3", path))
+	defer pool.Close()
+	must(pool.Exec(schema))
+	expectRefusal(t, "Commit", tx.Commit())
+	expectTrue(t, pool, "integrity_check = 'ok' FROM pragma_integrity_check")
+	expectTrue(t, pool, "count(*) = 0 FROM waybill_event")
+}
+
+// This program contains mattn/go-sqlite3.
+func TestSafeUsesOfTheFileAreNotRefused(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "shop.db")
+	exec := func(driver, path, statement string) {
+		pool := must(sql.Open(driver, path))
+		t.Cleanup(func() { pool.Close() })
+		must(pool.Exec(statement))
+	}
+	exec("sqlite", path, `CREATE TABLE early (id)`)
+	st := openSQLite(t, path)
+	for _, use := range []struct {
+		name string
+		use  func()
+	}{
+		{"another file", func() { exec("sqlite3", path+"2", `PRAGMA journal_mode = WAL; CREATE TABLE cache (id)`) }},
+		{"a pool of the same library", func() { exec("sqlite", path, `CREATE TABLE late (id)`) }},
+		{"a second store", func() { must(openSQLite(t, path).FireNow(t.Context(), orderPlaced{})) }},
+		{"a closed store", func() { openSQLite(t, path).Close() }},
+		{"a backup", func() { must(st.DB().Exec(`VACUUM INTO ?`, path+".bak")) }},
+		{"another process", func() { run(t, "cp", path+"-shm", path+".copy") }},
+	} {
+		use.use()
+		_, err := st.FireNow(t.Context(), orderPlaced{})
+		if err := errors.Join(err, st.Check(t.Context())); err != nil {
+			t.Errorf("after %s: %v", use.name, err)
+		}
 	}
 }
 
@@ -121,7 +236,7 @@ func placeWithGORM(ctx context.Context, st *sqlite.Store, id int64) error {
 	if err != nil {
 		return err
 	}
-	if err := migrateModels(db, &order{}); err != nil {
+	if err := db.AutoMigrate(&order{}); err != nil {
 		return err
 	}
 	return db.Transaction(func(tx *gorm.DB) error {
@@ -134,7 +249,7 @@ func placeWithGORM(ctx context.Context, st *sqlite.Store, id int64) error {
 
 func TestGORMOnSQLiteStore(t *testing.T) {
 	t.Parallel()
-	st, _ := openSQLite(t, filepath.Join(t.TempDir(), "shop.db"))
+	st := openSQLite(t, filepath.Join(t.TempDir(), "shop.db"))
 	if err := placeWithGORM(t.Context(), st, 1); err != nil {
 		t.Fatal(err)
 	}

@@ -36,7 +36,7 @@ func (d *sqliteDriver) open(reg *waybill.Registry) Store {
 	db := d.db
 	db.t.Helper()
 	options := sqlite.Options{
-		Namespace: db.Namespace, Keep: db.Keep, Timeout: db.Timeout, Logger: db.Logger, StandardTimes: db.StandardTimes,
+		Namespace: db.Namespace, Keep: db.Keep, Timeout: db.Timeout, Logger: db.Logger,
 	}
 	sqlitetest.Migrate(db.t, d.path, db.Namespace)
 	st, err := sqlite.Open(db.t.Context(), d.path, reg, options)

@@ -78,8 +78,6 @@ type Options struct {
 	Keep time.Duration
 	// RealPolling is for tests of latency. Without it, MySQL only polls once a second in simulated time.
 	RealPolling bool
-
-	StandardTimes bool // of SQLite
 }
 
 // Store is a store whose clock a test can move.

@@ -19,7 +19,7 @@ func main() {
 		port.Report(port.Must(gorm.Open(gormsqlite.Open(path), port.Config())))
 		return
 	}
-	st := port.Must(sqlite.Open(context.Background(), path, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true}))
+	st := port.Must(sqlite.Open(context.Background(), path, waybill.NewRegistry("shop")))
 	defer st.Close()
 	port.Report(port.Must(gorm.Open(dialector{gormsqlite.Dialector{Conn: st.DB()}}, port.Config())))
 }

@@ -18,7 +18,7 @@ import (
 
 func main() {
 	ctx, path := context.Background(), os.Args[2]
-	st := port.Must(sqlite.Open(ctx, path, waybill.NewRegistry("shop"), sqlite.Options{StandardTimes: true}))
+	st := port.Must(sqlite.Open(ctx, path, waybill.NewRegistry("shop")))
 	defer st.Close()
 	var dialector gorm.Dialector = glebarez.Dialector{Conn: st.DB()}
 	if os.Args[1] == "own" {
