@@ -34,17 +34,21 @@
 //
 // The program doesn't run in a shell. If you need one, use a command such as {"/bin/sh", "-c", "jq .id | xargs …"}.
 //
-// The program runs in its own process group. If it exits with 0, the run lasts until the rest of that group has ended too,
-// so a script can end with "work &". Waybill can't see the exit codes of those processes, so wait for them in the script if
-// they matter. If the run times out while only they are left, the delivery fails without a retry, because the program
-// has already done its own work. A process that should outlive the run has to leave the group, for example with setsid.
+// The program runs in its own session, without a terminal. If it exits with 0, the run lasts until the rest of that
+// session has ended too, so a script can end with "work &". Waybill can't see the exit codes of those processes, so wait
+// for them in the script if they matter. If the run times out while only they are left, the delivery fails without a
+// retry, because the program has already done its own work.
 //
-// When the run's context is cancelled, the group gets SIGTERM, followed by SIGKILL a second later. If the program fails,
-// the rest of its group is killed. On Windows, Waybill only waits for the program itself, and only kills that.
+// A process that should outlive the run has to leave the session, as daemons do. Start it with setsid, because nohup
+// isn't enough. Redirect its output too, which Waybill only reads and discards for as long as the worker is running.
 //
-// On Linux, the group is also killed if the worker is. Only a process that was started in the very first moment of the
-// run can survive that. It still gets the whole payload, because standard input is filled before the program starts,
-// using a pipe, or a file for payloads over 1 MB.
+// When the run's context is cancelled, the session gets SIGTERM, followed by SIGKILL a second later. If the program
+// fails, the rest of its session is killed. On Windows, Waybill only waits for the program itself, and only kills that.
+// On the BSDs, it does both for the program's process group.
+//
+// On Linux, the program's process group is also killed if the worker is. In that group, only a process that was started
+// in the very first moment of the run can survive. It still gets the whole payload, because standard input is filled
+// before the program starts, using a pipe, or a file for payloads over 1 MB.
 //
 // On Linux, the program can't read the worker's environment through /proc. The price is that the worker doesn't produce
 // core dumps, and a debugger running as the same user can't attach to it. The program can still read the worker's

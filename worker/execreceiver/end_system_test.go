@@ -5,6 +5,8 @@ package execreceiver_test
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
@@ -95,21 +97,30 @@ func TestProgramThatIgnoresSIGTERMIsKilled(t *testing.T) {
 
 func TestFailureKillsTheRemainingProcesses(t *testing.T) {
 	t.Parallel()
-	config := shell(t, `(trap '' TERM; exec sleep 6000) & echo $! >child; echo no >&2; exit 3`)
-	if got, want := errorText(run(t, config, delivery())), "sh exited with code 3: no"; got != want {
-		t.Errorf("the run returned %q, want %q", got, want)
+	for _, prefix := range []string{"", "timeout 6000 "} {
+		config := shell(t, prefix+`sh -c 'trap "" TERM; echo $$ >ready; exec sleep 6000' & `+untilReady+`echo no >&2; exit 3`)
+		if got, want := errorText(run(t, config, delivery())), "sh exited with code 3: no"; got != want {
+			t.Errorf("the run returned %q, want %q", got, want)
+		}
+		gone(t, config.Dir, "ready")
 	}
-	gone(t, config.Dir, "child")
 }
 
 // afterExit waits until the script that has started it is gone.
 const afterExit = `while kill -0 $$ 2>/dev/null; do sleep 0.01; done; `
+
+const untilReady = `until [ -s ready ]; do sleep 0.01; done; `
 
 func TestRunLastsUntilTheChildrenHaveEnded(t *testing.T) {
 	t.Parallel()
 	for _, script := range []string{
 		`(` + afterExit + `sleep 0.2; echo still open && echo 1 >done) &`,
 		`(` + afterExit + `(sleep 0.2; echo 1 >done) &) >/dev/null 2>&1 &`,
+		// These children have a process group of their own before the script exits.
+		`timeout 600 sh -c "echo 1 >ready; ` + afterExit + `sleep 0.2; echo open && echo 1 >done" & ` + untilReady,
+		`exec bash -c 'set -m; (` + afterExit + `sleep 0.2; echo 1 >done) >/dev/null 2>&1 &'`,
+		// Each process starts the next one and ends at once.
+		`exec bash -c 'set -m; next() { if [ $1 = 0 ]; then echo 1 >done; else next $(($1 - 1)) & fi; }; next 200 >&- 2>&-'`,
 	} {
 		config, d := shell(t, script), delivery()
 		d.Lease = 20 * time.Millisecond // for the shortest killDelay
@@ -122,7 +133,8 @@ func TestRunLastsUntilTheChildrenHaveEnded(t *testing.T) {
 // Only a timeout is final, because a stop or a lost lease says nothing about the child.
 func TestRunThatEndsBeforeItsChild(t *testing.T) {
 	t.Parallel()
-	const script = `sh -c 'trap "" TERM; echo $$ >child; while kill -0 $0 2>/dev/null; do sleep 0.01; done; echo 1 >ready; exec sleep 600' $$ &`
+	const script = `timeout 600 sh -c 'trap "" TERM; echo $$ >child; while kill -0 $0 2>/dev/null; do sleep 0.01; done; ` +
+		`echo 1 >ready; exec sleep 600' $$ & until [ -s child ]; do sleep 0.01; done`
 	for cause, final := range map[error]bool{waybill.ErrTimeout: true, waybill.ErrStopping: false, waybill.ErrLeaseLost: false} {
 		dir, _, err := end(t, script, time.Second, cause)
 		if !errors.Is(err, cause) || waybill.IsPermanent(err) != final {
@@ -132,7 +144,7 @@ func TestRunThatEndsBeforeItsChild(t *testing.T) {
 	}
 }
 
-// The parent of the zombie has left the group and never waits for it, like process 1 of some containers.
+// The parent of the zombie has left the session and never waits for it, like process 1 of some containers.
 func TestZombieDoesNotProlongARun(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
@@ -155,8 +167,8 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// TestProcessThatLeftTheGroupGoesOn and does not delay the end of the run.
-func TestProcessThatLeftTheGroupGoesOn(t *testing.T) {
+// TestProcessThatLeftTheSessionGoesOn and does not delay the end of the run.
+func TestProcessThatLeftTheSessionGoesOn(t *testing.T) {
 	t.Parallel()
 	const script = `setsid sh -c 'echo $$ >child; exec sleep 600' & until [ -s child ]; do sleep 0.01; done; echo 1 >ready; exec sleep 600`
 	dir, _, err := end(t, script, 4*time.Second, waybill.ErrStopping)
@@ -166,5 +178,32 @@ func TestProcessThatLeftTheGroupGoesOn(t *testing.T) {
 	pid := strings.TrimSpace(read(t, dir, "child"))
 	if err := exitOf("kill", "-KILL", pid); err != nil {
 		t.Errorf("the process was killed with the group: %v", err)
+	}
+}
+
+func TestDaemonCanWriteAfterTheRun(t *testing.T) {
+	t.Parallel()
+	config, d := shell(t, `setsid sh -c 'until [ -e ended ]; do sleep 0.01; done; `+
+		`head -c 1000000 /dev/zero && echo more >&2 && echo 1 >done' &`), delivery()
+	d.Lease = 20 * time.Millisecond // for the shortest killDelay
+	if err := errors.Join(run(t, config, d), os.WriteFile(filepath.Join(config.Dir, "ended"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the daemon has written its output", func() bool { return exists(config.Dir, "done") })
+}
+
+// The changelog recommends this trap.
+func TestScriptCanEndItsHelpers(t *testing.T) {
+	t.Parallel()
+	const script = `trap 'trap "" TERM; kill 0' EXIT; (sleep 6000 & echo $! >ready; wait) & ` + untilReady
+	for _, program := range []string{"sh", "bash"} {
+		for exit, want := range map[string]string{"exit 0": "", "exit 3": program + " exited with code 3"} {
+			config := shell(t, script+exit)
+			config.Command[0], config.Timeout = program, time.Minute
+			if got := errorText(run(t, config, delivery())); got != want {
+				t.Errorf("%s, %s: the run returned %q, want %q", program, exit, got, want)
+			}
+			gone(t, config.Dir, "ready")
+		}
 	}
 }

@@ -8,11 +8,14 @@ import (
 	"time"
 )
 
-// output reads what a program and its children write. The pipes of os/exec would close soon after the program has
-// exited, and a child that is still working would then die of SIGPIPE.
+// output reads what a program and its children write, for as long as any of them keeps it open. The pipes of os/exec
+// would close soon after the program has exited, and a child or a daemon would then die of SIGPIPE.
 type output struct {
-	readers, writers []*os.File
-	reading          sync.WaitGroup
+	writers []*os.File
+	drained []chan struct{} // closed when all processes have closed a pipe
+
+	mu       sync.Mutex
+	finished bool // so further output is discarded
 }
 
 // pipe sets a stream of a command to a pipe that is copied to w.
@@ -21,26 +24,50 @@ func (o *output) pipe(stream *io.Writer, w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("create a pipe: %w", err)
 	}
+	drained := make(chan struct{})
 	*stream = writer
-	o.readers, o.writers = append(o.readers, reader), append(o.writers, writer)
-	o.reading.Go(func() { _, _ = io.Copy(w, reader) })
+	o.writers, o.drained = append(o.writers, writer), append(o.drained, drained)
+	go func() {
+		defer close(drained)
+		defer reader.Close()
+		_, _ = io.Copy(untilFinished{o, w}, reader)
+	}()
 	return nil
 }
 
-// close returns when all processes have closed the output, or at the deadline. You can call it again.
-func (o *output) close(deadline time.Time) {
-	closeAll(o.writers)
-	// Even after the deadline, what is already in the pipes has to be read.
-	late := time.AfterFunc(max(time.Until(deadline), shortestRead), func() { closeAll(o.readers) })
-	o.reading.Wait()
-	late.Stop()
-	closeAll(o.readers)
+type untilFinished struct {
+	*output
+	w io.Writer
 }
 
-const shortestRead = 10 * time.Millisecond
-
-func closeAll(files []*os.File) {
-	for _, file := range files {
-		file.Close()
+func (u untilFinished) Write(p []byte) (int, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.finished {
+		return len(p), nil
 	}
+	return u.w.Write(p)
+}
+
+// closeWriters closes this process's copies of the ends that the program writes to.
+func (o *output) closeWriters() {
+	for _, writer := range o.writers {
+		writer.Close()
+	}
+}
+
+// finish stops copying when all processes have closed the output, or at the deadline.
+func (o *output) finish(deadline time.Time) {
+	const shortestRead = 10 * time.Millisecond // for what is already in the pipes
+	late := make(chan struct{})
+	defer time.AfterFunc(max(time.Until(deadline), shortestRead), func() { close(late) }).Stop()
+	for _, drained := range o.drained {
+		select {
+		case <-drained:
+		case <-late:
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.finished = true
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -90,7 +89,7 @@ func tieToThisProcess(leader *os.Process) (untie func(), err error) {
 	}, err
 }
 
-// strays removes programs from the process table that had left the group of their command, as
+// strays removes programs from the process table that had left the session of their command, as
 // with setsid, and have ended. They are children of this process if it is process 1.
 type strays struct {
 	mu      sync.Mutex
@@ -129,62 +128,39 @@ func (s *strays) reap(now time.Time) {
 // zombies returns the children of this process that have ended. It ignores those in the group of
 // this process, because Go code has started them and can wait for them late.
 func zombies() (pids []int) {
-	for _, p := range processes() {
-		if p.isZombie && p.parent == os.Getpid() && p.group != syscall.Getpgrp() {
-			pids = append(pids, p.id)
+	for _, id := range processIDs() {
+		if p := readProcess(id); p.state == "Z" && p.parent == os.Getpid() && p.group != syscall.Getpgrp() {
+			pids = append(pids, id)
 		}
 	}
 	return pids
 }
 
-// group finds out whether only zombies are left in a process group. They still accept signals, and in a container,
-// process 1 may never remove them.
-type group struct {
-	id      int
-	running int   // a member at the last call, so that a long wait doesn't keep reading all processes
-	zombies []int // at the last call
-}
-
-// haveEnded needs two calls that find the same zombies, because a member can start another one and end during a call.
-func (g *group) haveEnded() bool {
-	if p := readProcess(g.running); p.group == g.id && !p.isZombie {
-		return false
+func processIDs() (ids []int) {
+	directory, err := os.Open("/proc")
+	if err != nil {
+		return nil
 	}
-	before := g.zombies
-	g.zombies = nil
-	for _, p := range processes() {
-		switch {
-		case p.group != g.id:
-		case p.isZombie:
-			g.zombies = append(g.zombies, p.id)
-		default:
-			g.running, g.zombies = p.id, nil
-			return false
+	defer directory.Close()
+	names, _ := directory.Readdirnames(0)
+	for _, name := range names {
+		if id, err := strconv.Atoi(name); err == nil {
+			ids = append(ids, id)
 		}
 	}
-	return len(before) > 0 && slices.Equal(before, g.zombies)
+	return ids
 }
+
+func isZombie(id int) bool { return readProcess(id).state == "Z" }
 
 type process struct {
-	id, parent, group int
-	isZombie          bool
+	state         string
+	parent, group int
 }
 
-func processes() (all []process) {
-	entries, _ := os.ReadDir("/proc")
-	for _, entry := range entries {
-		if id, err := strconv.Atoi(entry.Name()); err == nil {
-			all = append(all, readProcess(id))
-		}
-	}
-	return all
-}
-
-// readProcess returns only the id if there is no such process.
-func readProcess(id int) process {
+// readProcess returns the zero value if there is no such process.
+func readProcess(id int) (p process) {
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id)) // as in "7 (name) Z 1 7 …"
-	p, state := process{id: id}, ""
-	_, _ = fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &p.parent, &p.group)
-	p.isZombie = state == "Z"
+	_, _ = fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &p.state, &p.parent, &p.group)
 	return p
 }

@@ -22,7 +22,5 @@ func prepare(cmd *exec.Cmd, payload []byte) (started func(), err error) {
 // tieToThisProcess does nothing, because only Linux can send SIGKILL when a file is closed.
 func tieToThisProcess(*os.Process) (untie func(), err error) { return func() {}, nil }
 
-// group needn't look for zombies, because process 1 removes them here.
-type group struct{ id int }
-
-func (*group) haveEnded() bool { return false }
+// isZombie needn't look, because process 1 removes zombies here.
+func isZombie(int) bool { return false }

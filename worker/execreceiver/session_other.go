@@ -8,9 +8,9 @@ import (
 	"os/exec"
 )
 
-// Other systems have no process groups, so only the program itself is killed.
+// Other systems have no sessions, so only the program itself is killed.
 
-func ownGroup(*exec.Cmd) {}
+func ownSession(*exec.Cmd) {}
 
 func terminate(leader *os.Process) error { return leader.Kill() }
 
@@ -18,4 +18,4 @@ func kill(leader *os.Process) error { return leader.Kill() }
 
 func reap(*os.Process) {}
 
-func awaitGroup(context.Context, *os.Process) bool { return true }
+func awaitSession(context.Context, *os.Process) bool { return true }
