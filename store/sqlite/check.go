@@ -15,7 +15,7 @@ import (
 
 // Check returns an error if the file or its tables cannot be used.
 func (d *database) Check(ctx context.Context) error {
-	if err := cmp.Or(d.files.check(), d.files.rival.checkFully()); err != nil {
+	if err := cmp.Or(d.files.refuseRival(), d.files.check()); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)

@@ -43,6 +43,29 @@ func runScript[T any](
 	}
 }
 
+// PrepareContext treats a prepared DROP TABLE like any other.
+func (c *conn) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
+	statement, err := c.driverConn.PrepareContext(ctx, text)
+	if _, rest, isDrop := cutAtDrop(text); err == nil && (isDrop || rest != "") {
+		return dropStmt{statement, c, text}, nil
+	}
+	return statement, err
+}
+
+type dropStmt struct {
+	driver.Stmt
+	conn *conn
+	text string
+}
+
+func (s dropStmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
+	return s.conn.ExecContext(ctx, s.text, args)
+}
+
+func (s dropStmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
+	return s.conn.QueryContext(ctx, s.text, args)
+}
+
 func (c *conn) suspendForeignKeys(ctx context.Context) (restore func(), err error) {
 	rows, err := c.driverConn.QueryContext(ctx, `PRAGMA foreign_keys`, nil)
 	if err != nil {

@@ -11,12 +11,3 @@ func checkFileSystem(string) error { return nil }
 func lockSession(string) (session port.Session, unlock func()) { return session, func() {} }
 
 func endedSessions(string, []int64) port.Ended { return port.Ended{} }
-
-// openEvents can't rule out that a file has been opened on this platform.
-type openEvents struct{}
-
-func watchOpens(string) openEvents { return openEvents{} }
-
-func (openEvents) happened() bool { return true }
-
-func (openEvents) close() {}
