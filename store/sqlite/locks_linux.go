@@ -12,7 +12,7 @@ import (
 // SQLite takes POSIX locks, which belong to the process. Two SQLite libraries in one process therefore don't see each
 // other's locks: they write at the same time, and one deletes the write-ahead log of the other. Linux also has locks
 // that belong to an open file description (OFD), and those conflict with all POSIX locks, even in the same process. So
-// if our library takes OFD locks, it looks like another process to a second library, and like before to other processes.
+// if our library takes OFD locks, a second library sees them just as another process does.
 //
 // The driver can do that for the database, but not for the index of the write-ahead log (the file that ends in -shm),
 // which has the write lock. For that file we replace fcntl, as SQLite allows with xSetSystemCall. That is enough,

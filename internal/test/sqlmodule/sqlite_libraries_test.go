@@ -265,4 +265,3 @@ func TestSafeUsesOfTheFileAreNotRefused(t *testing.T) {
 		}
 	}
 }
-

@@ -30,7 +30,8 @@ const secondLibrary = "another SQLite library"
 func openSQLite(t *testing.T, path string) *sqlite.Store {
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[orderPlaced](reg, "order.placed")
-	st := must(sqlite.Open(t.Context(), path, reg, sqlite.Options{Timeout: 10 * time.Minute, Logger: slog.New(slog.DiscardHandler)}))
+	options := sqlite.Options{Timeout: 10 * time.Minute, Logger: slog.New(slog.DiscardHandler)}
+	st := must(sqlite.Open(t.Context(), path, reg, options))
 	t.Cleanup(func() { st.Close() })
 	return st
 }
