@@ -3,6 +3,8 @@ package amqp
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -215,7 +217,13 @@ func (s *sender) rebuildLines() error {
 			return err
 		}
 		for _, d := range page {
-			if d.Receiver == s.name() && d.publishing != nil { // the filter covers both names
+			if d.Receiver != s.name() || d.publishing == nil { // the filter covers both names
+				continue
+			}
+			var bytes int
+			if _, err := fmt.Sscanf(d.err.Error(), tooLargeForQueue, &bytes); err == nil {
+				s.routes.queueLimits.learn(d.route(), bytes)
+			} else {
 				found[d.route()] = append(found[d.route()], d.ID)
 			}
 		}
@@ -242,7 +250,7 @@ func (s *sender) retrying(before int64) ([]*delivery, error) {
 	}
 	page, byEvent := make([]*delivery, len(rows)), map[int64]*delivery{}
 	for i, row := range rows {
-		page[i] = &delivery{Delivery: &waybill.Delivery{ID: row.ID, Receiver: row.Receiver}}
+		page[i] = &delivery{Delivery: &waybill.Delivery{ID: row.ID, Receiver: row.Receiver}, err: errors.New(row.LastError)}
 		byEvent[row.EventID] = page[i]
 	}
 	events, err := s.store.Events(ctx, store.EventFilter{IDs: slices.Collect(maps.Keys(byEvent)), Limit: -1, NoPayload: true})

@@ -28,6 +28,9 @@ func TestFailedRouteIsProbedWithoutUsingUpAttempts(t *testing.T) {
 			if method == methodPublish {
 				answer[10] = 120 // basic.nack, as for a full queue
 			}
+			if method == methodQueue {
+				answer[15] = 1 // the number of its messages
+			}
 			return answer, 0
 		}
 		connection := broker.open(t, "amqp")

@@ -16,6 +16,9 @@ import (
 // that fails. So the Outbox keeps failures apart by route: the values of a message that select its queues.
 // After a batch has failed, it publishes the messages alone until the route at fault is known. Then one
 // message at a time tries that route, and the others of the route wait in the database, in a [line].
+//
+// So a line keeps a route's order, whereas this file protects the other messages: those on the same channel, and those of
+// the healthy queues that get a copy with each retry for a full one. A full queue on the default exchange only needs a line.
 
 const (
 	longestRouteWait = time.Minute
@@ -83,11 +86,12 @@ type routes struct {
 	carefulUntil time.Time
 	silentAt     time.Time // when a confirm was last missing
 	size         sizeLimit
+	queueLimits  queueLimits
 }
 
 func newRoutes(backoff waybill.Backoff) *routes {
 	backoff.Max = min(backoff.Max, longestRouteWait)
-	return &routes{backoff: backoff, failed: map[routeID]*route{}, answers: map[routeID]outcome{}}
+	return &routes{backoff: backoff, failed: map[routeID]*route{}, answers: map[routeID]outcome{}, queueLimits: queueLimits{}}
 }
 
 // find returns the state of the message's route, or nil if it has not failed.
@@ -179,7 +183,7 @@ func (rs *routes) answered(d *delivery) {
 	if rs.size.excludes(d) { // it has been raised
 		rs.size = sizeLimit{}
 	}
-	if d.outcome == refused && d.Attempt > 1 {
+	if d.outcome == refused && d.Attempt > 1 && !d.hasOneQueue() {
 		rs.fail(d)
 	} else if r := rs.find(d); r != nil && (r.harmful || d.Attempt > 1) {
 		r.failures = 0

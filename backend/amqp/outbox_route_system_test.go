@@ -194,6 +194,11 @@ func (s *shop) publishNumbers(exchange, key string, mandatory bool, from, to int
 	}))
 }
 
+// neverGiveUp keeps a slow machine from using up a message's attempts, which follow each other quickly in these tests.
+func (s *shop) neverGiveUp() {
+	s.store.Info().Registry.Receiver("waybill.rabbitmq").MaxAttempts = 30_000
+}
+
 // awaitTried waits until n messages have been published or postponed.
 func (s *shop) awaitTried(n int) {
 	s.Helper()
@@ -268,6 +273,7 @@ func TestOutboxKeepsTheOrderOfAFailedRoute(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			onEachStore(t, func(s *shop) {
+				s.neverGiveUp()
 				stop := s.run(s.Outbox)
 				for i := range 3 {
 					s.publishNumbers(c.exchange, "mails", c.exchange != "", 10*i, 10*i+10)
@@ -294,6 +300,7 @@ func TestOutboxGoesOnWhenTheFirstMessageIsCancelled(t *testing.T) {
 	t.Parallel()
 	onEachStore(t, func(s *shop) {
 		const n = 1200
+		s.neverGiveUp()
 		s.publishNumbers("", "mails", false, 0, 1)
 		s.run(s.Outbox)
 		s.awaitTried(1)
@@ -309,5 +316,71 @@ func TestOutboxGoesOnWhenTheFirstMessageIsCancelled(t *testing.T) {
 		})
 		s.consumeMails()
 		s.wantNumbers(1, n)
+	})
+}
+
+// declareMails declares the queue "mails", which rejects what doesn't fit into 100 bytes.
+func (s *shop) declareMails() {
+	s.Helper()
+	_, err := s.channel.QueueDeclare("mails", true, false, false, false, amqp091.Table{"x-max-length-bytes": 100, "x-overflow": "reject-publish"})
+	wantNoError(s, err)
+}
+
+func (s *shop) mail(body string) {
+	s.Helper()
+	wantNoError(s, s.PublishNow(s.Context(), "", "mails", false, false, text(body)))
+}
+
+// The queue isn't empty when the large message is retried, or when the next one comes.
+func TestOutboxGoesPastAMessageThatIsTooLargeForItsQueue(t *testing.T) {
+	t.Parallel()
+	onEachStore(t, func(s *shop) {
+		s.declareMails()
+		s.neverGiveUp()
+		large := strings.Repeat("x", 101)
+		stop := s.run(s.Outbox)
+		s.mail(large)
+		s.awaitTried(1)
+		if reason := s.firstError(); !strings.Contains(reason, "101 bytes") {
+			s.Fatalf("the error is %q", reason)
+		}
+		for round := range 2 {
+			s.publishNumbers("", "mails", false, 10*round, 10*round+5)
+			s.awaitTried(11*round + 6)
+			s.mail(large)
+			s.awaitTried(11*round + 7)
+			_, err := s.store.Retry(s.Context(), store.Filter{Status: waybill.Pending})
+			wantNoError(s, err)
+			s.publishNumbers("", "mails", false, 10*round+5, 10*round+10)
+			poll.Until(s, "the small messages are published", func() bool {
+				rows, err := s.store.Deliveries(s.Context(), store.Filter{Status: waybill.Succeeded, Limit: -1})
+				return err == nil && len(rows) == 10*round+10
+			})
+			stop()
+			stop = s.run(s.newOutbox(s.open()))
+		}
+		var err error
+		s.consumed, err = s.channel.Consume("mails", "", true, true, false, false, nil)
+		wantNoError(s, err)
+		s.wantNumbers(0, 20)
+	})
+}
+
+// The last message would fit at any time.
+func TestOutboxKeepsTheOrderOfAFullQueue(t *testing.T) {
+	t.Parallel()
+	onEachStore(t, func(s *shop) {
+		s.declareMails()
+		s.neverGiveUp()
+		s.run(s.Outbox)
+		bodies := []string{strings.Repeat("a", 60), strings.Repeat("b", 60), "c"}
+		for i, body := range bodies {
+			s.mail(body)
+			s.awaitTried(i + 1)
+		}
+		var err error
+		s.consumed, err = s.channel.Consume("mails", "", true, true, false, false, nil)
+		wantNoError(s, err)
+		s.want(bodies...)
 	})
 }
