@@ -2,15 +2,12 @@ package prune
 
 import (
 	"context"
-	"encoding/json"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
@@ -21,16 +18,6 @@ import (
 
 // An event with a failed delivery stays until someone has dealt with it, unless a program has declared how long to keep
 // it, which may be for privacy.
-//
-// Such events collect at the old end of the table, where each pass begins, and a relay that runs once would never get past
-// a million of them. So the store remembers up to which id it has nothing else. That is checked from the start again once a
-// week, to find the failures that have been dealt with since.
-
-const (
-	keptUntil     declared.Kind = "kept_until" // its name is empty, and its value is a skip
-	maxCandidates               = 10_000       // in one batch
-	recheckAfter                = 7 * 24 * time.Hour
-)
 
 // candidate is an event that may be one of those.
 type candidate struct {
@@ -38,6 +25,14 @@ type candidate struct {
 	service   string
 	hasFailed bool // nobody has dealt with it, and it has no retention of its own
 	changedAt time.Time
+}
+
+func (c candidate) isKept(request store.PruneRequest) bool {
+	return c.hasFailed && request.KeepsFailuresOf(c.service)
+}
+
+func (c candidate) isOld(request store.PruneRequest) bool {
+	return time.Since(c.changedAt) >= request.KeepOf(c.service)
 }
 
 func scanCandidate(r scan.Row, c *candidate) error {
@@ -55,7 +50,7 @@ func keepFailures(ctx context.Context, p plug.Prune) (kept []int64, err error) {
 		return nil, err
 	}
 	for _, c := range found {
-		if c.hasFailed && p.Request.KeepsFailuresOf(c.service) {
+		if c.isKept(p.Request) {
 			kept = append(kept, c.id)
 		}
 	}
@@ -65,36 +60,22 @@ func keepFailures(ctx context.Context, p plug.Prune) (kept []int64, err error) {
 	return kept, taskrows.RecordPruned(ctx, p.DB, p.Tx, kept)
 }
 
-// skip says that the events up to an id are all kept for their failures.
-type skip struct {
-	Until    int64     `json:"until"`
-	Since    time.Time `json:"since"`    // when the check began
-	Declared []string  `json:"declared"` // see store.PruneRequest
-}
-
-// skipFor returns the stored skip if it still holds, and otherwise a new one.
-func (f facts) skipFor(request store.PruneRequest) (s skip) {
-	if json.Unmarshal([]byte(f.skip), &s) != nil || time.Since(s.Since).Abs() > recheckAfter || !slices.Equal(s.Declared, request.Declared) {
-		return skip{Since: time.Now(), Declared: request.Declared}
+// reopenFailures is plug.Feature.Prune. A failure whose failure event is gone counts as dealt with. So if that event goes
+// without having been delivered, its failure has to become one that has none.
+func reopenFailures(ctx context.Context, p plug.Prune) error {
+	events := p.Events
+	if p.Large != 0 {
+		events = []int64{p.Large}
 	}
-	return s
-}
-
-// extend follows the batch that has ended at next. It reports whether that has left nothing but kept failures behind, and
-// then stores the longer skip. Recent ones don't count, because their copies in Redis are still there.
-func (s *skip) extend(ctx context.Context, st store.Store, request store.PruneRequest, next int64) bool {
-	db := st.Tables().Searching()
-	left, err := sqldb.Find(ctx, db, "read the events that stay", scanCandidate, feature.SQL(db).failedBetween,
-		named.Args{"after": s.Until, "until": next})
-	isOther := func(c candidate) bool {
-		return !c.hasFailed || !request.KeepsFailuresOf(c.service) || time.Since(c.changedAt) < request.KeepOf(c.service)
+	if len(events) == 0 {
+		return nil
 	}
-	if err != nil || len(left) == 0 || len(left) == maxCandidates || slices.ContainsFunc(left, isOther) {
-		return false
+	var ids []int64
+	sql := feature.SQL(p.DB)
+	if err := p.Tx.Write(ctx, sqldb.Query(&ids, scan.One[int64], sql.undeliveredFor, named.Args{"ids": events})); err != nil || len(ids) == 0 {
+		return err
 	}
-	s.Until = next
-	value, _ := json.Marshal(s) // cannot fail on the time of a clock
-	return declared.TableOf(st).Set(ctx, declared.Fact{Kind: keptUntil, Value: string(value)}) == nil
+	return p.Tx.Write(ctx, sqldb.Exec(sql.reopen, named.Args{"ids": ids}))
 }
 
 // FailuresGoAt returns when the prune begins to delete the failed deliveries of each receiver, if a retention applies to them.

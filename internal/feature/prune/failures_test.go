@@ -3,6 +3,8 @@ package prune_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,20 +97,56 @@ func TestADeclaredRetentionAlsoDeletesFailures(t *testing.T) {
 	})
 }
 
-func TestAFailureIsDealtWithOnceItsEventIsDelivered(t *testing.T) {
-	for onFailure, left := range map[string]string{"crm.failed": "", "nobody.listens": "bad.order"} {
-		t.Run(onFailure, func(t *testing.T) {
-			eachShared(t, func(s shared) {
-				st := s.openFailing(0, onFailure)
-				s.deliver(st, "bad.order")
-				if left == "" {
-					s.wantFailed("")
-				}
-				time.Sleep(40 * day)
-				s.runAPrune(st)
-				s.want("after 40 days", left)
+// The failure event is often pruned before the failure, which must not change the result.
+func TestAFailureIsOnlyDealtWithOnceItsEventIsDelivered(t *testing.T) {
+	returns := func(err error) waybill.Receiver {
+		return waybill.Receiver{Run: func(context.Context, *waybill.Delivery) error { return err }}
+	}
+	noTargets := returns(nil)
+	noTargets.Targets = func(context.Context, *waybill.Event) ([]waybill.Target, error) { return nil, nil }
+	for name, c := range map[string]struct {
+		receivers   []waybill.Receiver
+		isDealtWith bool
+	}{
+		"succeeded":     {[]waybill.Receiver{returns(nil)}, true},
+		"no receiver":   {nil, false},
+		"no targets":    {[]waybill.Receiver{noTargets}, false},
+		"pending":       {[]waybill.Receiver{returns(waybill.Snooze(300 * day))}, false},
+		"failed":        {[]waybill.Receiver{returns(waybill.Permanent(errors.New("refused")))}, false},
+		"cancelled":     {[]waybill.Receiver{returns(waybill.Cancel(nil))}, false},
+		"one cancelled": {[]waybill.Receiver{returns(nil), returns(waybill.Cancel(nil))}, false},
+	} {
+		for _, deletion := range []waybill.Deletion{"", waybill.WhenSettled} {
+			t.Run(name+" "+string(deletion), func(t *testing.T) {
+				eachShared(t, func(s shared) {
+					reg, crm := waybill.NewRegistry("shop"), returns(waybill.Permanent(errors.New("refused")))
+					crm.Key, crm.Event, crm.OnFailure = "crm", "bad.order", "crm.failed"
+					reg.Add(crm)
+					if deletion != "" {
+						reg.SetRetention("crm.failed", 0, deletion)
+					}
+					for i, r := range c.receivers {
+						r.Key, r.Event = fmt.Sprint("refund", i), "crm.failed"
+						reg.Add(r)
+					}
+					st := s.Open(reg)
+					s.deliver(st, "bad.order")
+					for _, wait := range []time.Duration{0, 40 * day, 8 * day} {
+						if c.isDealtWith {
+							s.wantFailed("")
+						} else {
+							s.wantFailed("1 delivery to crm failed for good")
+						}
+						time.Sleep(wait)
+						s.once(st)
+						s.once(st)
+					}
+					if isGone := s.Count("event WHERE name = 'bad.order'") == 0; isGone != c.isDealtWith {
+						s.Errorf("the event is gone: %t", isGone)
+					}
+				})
 			})
-		})
+		}
 	}
 }
 
@@ -132,17 +170,36 @@ func (c countingPrunes) Prune(ctx context.Context, request store.PruneRequest) (
 	return c.Store.Prune(ctx, request)
 }
 
-func TestKeptFailuresAreNotReadAgainByEachPrune(t *testing.T) {
+// Neither an event that stays for another reason, nor the weekly check, makes a prune go through the failures again.
+func TestKeptFailuresDoNotSlowDownThePrune(t *testing.T) {
 	eachShared(t, func(s shared) {
 		st := s.openFailing(0, "")
-		s.deliver(st, append(strings.Fields(strings.Repeat("bad.order ", 40)), "good")...)
-		time.Sleep(40 * day)
-		batches := func() (n int) {
-			prune.New(countingPrunes{st, &n}, quiet, prune.Settings{BatchSize: 4}).Once(s.Context())
-			return n
+		late := waybill.Envelope{Event: waybill.Event{Name: "good", Payload: []byte("{}")}, DueAt: time.Now().Add(300 * day)}
+		for range 2 {
+			_, err := st.FireAll(s.Context(), late)
+			s.wantError("<nil>", err)
+			s.deliver(st, slices.Repeat([]string{"bad.order"}, 60)...)
 		}
-		if first, second := batches(), batches(); first < 10 || second > 2 || s.Count("event") != 40 {
-			s.Errorf("the prunes needed %d and %d batches, and left %d events", first, second, s.Count("event"))
+		prunes := func(when string, left int) {
+			s.Helper()
+			batches := 0
+			prune.New(countingPrunes{st, &batches}, quiet, prune.Settings{BatchSize: 4}).Once(s.Context())
+			if events := s.Count("event"); batches > 8 || events != left {
+				s.Errorf("%s, the prune needed %d batches and left %d events, want %d", when, batches, events, left)
+			}
 		}
+		for _, when := range []string{"at first", "later"} {
+			s.deliver(st, "good")
+			time.Sleep(40 * day)
+			prunes(when, 122)
+		}
+
+		failed, err := st.Deliveries(s.Context(), store.Filter{Status: waybill.Failed, Limit: -1})
+		s.wantError("<nil>", err)
+		_, _, err = ops.Cancel(s.Context(), st, store.Filter{IDs: []int64{failed[30].ID}, Status: waybill.Failed}, ops.Action{})
+		s.wantError("<nil>", err)
+		time.Sleep(31 * day)
+		s.once(st)
+		prunes("a month after a dismissal", 121)
 	})
 }

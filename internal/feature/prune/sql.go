@@ -1,8 +1,6 @@
 package prune
 
 import (
-	"strconv"
-
 	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
@@ -14,27 +12,35 @@ type statements struct {
 	oldest string
 	relays string // returns what each one reports
 
-	// These return a candidate for the events with the @ids, and for those after @after up to @until.
+	// These return a candidate for the events with the @ids, and for the first @limit after @after up to @until.
 	failedAmong, failedBetween string
+	// undeliveredFor returns the failed rows of the history that have an undelivered failure event among the events @ids.
+	// It leaves out events that have already lost a part of their history, because those were judged before that.
+	undeliveredFor string
+	reopen         string // removes the failure event from the rows @ids
 	// endsOfFailures return the service, the own Keep, the headers and the time of the oldest and the newest failure of @receiver.
 	endsOfFailures [2]string
 }
 
 // dialect has the parts in which the databases differ.
 type dialect struct {
-	prefix       string
-	inIDs        string
-	bigint, text string // casts
-	historyOf    string // the table, with the index for an event
-	failures     string // the table and the condition for the index of failed deliveries
-	isUnhandled  string
+	prefix                   string
+	inIDs                    string
+	bigint, text             string // casts
+	failures                 string // the table and the condition for the index of failed deliveries
+	isFailed                 string // a condition that doesn't select that index
+	history                  string // the table h, with the index for an event
+	isHandled, isUndelivered string // see package failure
 }
 
 func statementsFor(d dialect) *statements {
+	historyOf := d.history + ` WHERE event_id = e.id`
+	// The groups save looking up the failure events again for each target of an event.
 	candidates := `
 SELECT id, COALESCE(service, ''),
-       keep_seconds IS NULL AND (SELECT 1 FROM ` + d.historyOf + ` AND ` + d.isUnhandled + ` LIMIT 1) IS NOT NULL,
-       COALESCE((SELECT max(ended_at) FROM ` + d.historyOf + `), recorded_at)
+       keep_seconds IS NULL AND (SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + `
+            GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL,
+       COALESCE((SELECT max(ended_at) FROM ` + historyOf + `), recorded_at)
   FROM ` + d.prefix + `event AS e WHERE id `
 	end := func(order string) string {
 		return `
@@ -51,8 +57,15 @@ SELECT COALESCE((SELECT max(ended_at) FROM ` + d.prefix + `history WHERE event_i
    AND NOT EXISTS (SELECT 1 FROM ` + d.prefix + `delivery WHERE event_id = e.id)
    AND NOT EXISTS (SELECT 1 FROM ` + d.prefix + `history WHERE event_id = e.id AND outcome = 'failed')`,
 
-		failedAmong:    candidates + d.inIDs,
-		failedBetween:  candidates + `> @after` + d.bigint + ` AND id <= @until` + d.bigint + ` ORDER BY id LIMIT ` + strconv.Itoa(maxCandidates),
+		failedAmong:   candidates + d.inIDs,
+		failedBetween: candidates + `> @after` + d.bigint + ` AND id <= @until` + d.bigint + ` ORDER BY id LIMIT @limit` + d.bigint,
+		undeliveredFor: `
+SELECT h.id
+  FROM (SELECT DISTINCT causation_id, name FROM ` + d.prefix + `event AS f
+         WHERE id ` + d.inIDs + ` AND causation_id IS NOT NULL AND suppressed IS NULL AND ` + d.isUndelivered + `) AS gone
+ CROSS JOIN ` + d.history + `
+ WHERE h.event_id = gone.causation_id AND h.failure_event = gone.name AND ` + d.isFailed,
+		reopen:         `UPDATE ` + d.prefix + `history SET failure_event = NULL WHERE id ` + d.inIDs,
 		endsOfFailures: [2]string{end(`ASC`), end(`DESC`)},
 	}
 }
@@ -60,20 +73,23 @@ SELECT COALESCE((SELECT max(ended_at) FROM ` + d.prefix + `history WHERE event_i
 var feature = sqldb.NewFeature("prune",
 	statementsFor(dialect{
 		prefix: "waybill.", inIDs: `= ANY(@ids::bigint[])`, bigint: `::bigint`, text: `::text`,
-		historyOf:   `waybill.history AS h WHERE event_id = e.id`,
-		failures:    `waybill.history WHERE outcome = 'failed' AND retried_at IS NULL`,
-		isUnhandled: `outcome || '' = 'failed' AND retried_at IS NULL AND NOT ` + failure.PostgresIsHandled,
+		history:   `waybill.history AS h`,
+		failures:  `waybill.history WHERE outcome = 'failed' AND retried_at IS NULL`,
+		isFailed:  `outcome || '' = 'failed' AND retried_at IS NULL`,
+		isHandled: failure.PostgresIsHandled, isUndelivered: failure.PostgresIsUndelivered,
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (@ids)`,
-		historyOf:   `waybill_history AS h FORCE INDEX (by_event) WHERE event_id = e.id`,
-		failures:    `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
-		isUnhandled: `is_failed = 1 AND NOT ` + failure.MySQLIsHandled,
+		history:   `waybill_history AS h FORCE INDEX (by_event)`,
+		failures:  `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
+		isFailed:  `is_failed = 1`,
+		isHandled: failure.MySQLIsHandled, isUndelivered: failure.MySQLIsUndelivered,
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (SELECT value FROM json_each(@ids))`,
-		historyOf:   `waybill_history AS h INDEXED BY waybill_history_event WHERE event_id = e.id`,
-		failures:    `waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL`,
-		isUnhandled: `outcome = 'failed' AND retried_at IS NULL AND NOT ` + failure.SQLiteIsHandled,
+		history:   `waybill_history AS h INDEXED BY waybill_history_event`,
+		failures:  `waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL`,
+		isFailed:  `outcome = 'failed' AND retried_at IS NULL`,
+		isHandled: failure.SQLiteIsHandled, isUndelivered: failure.SQLiteIsUndelivered,
 	}),
 )

@@ -1,0 +1,182 @@
+package prune
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/taskrows"
+	"github.com/waybill-go/waybill/store"
+)
+
+// Kept failures collect at the old end of the table, where each pass begins, and a relay that runs once would never get past
+// a million of them. So the store remembers the ranges of ids that have nothing else, and a pass jumps over those. A batch
+// that deletes nothing starts the search for such a range, which only reads, and takes much larger steps than a prune.
+//
+// Someone may deal with these failures later, so the ranges are read again once a week. That happens a part at a time, and
+// only after a pass has finished, so that it never delays the deletion of other events.
+
+const (
+	keptRanges declared.Kind = "kept_ranges" // its name is empty, and its value is a skipList
+
+	maxRanges    = 500 // the widest ones stay
+	firstPage    = 10  // events; small, because most searches end at the first one
+	largestPage  = 10_000
+	recheckEvery = 7 * 24 * time.Hour
+	recheckPages = 10 // after one pass
+)
+
+// idRange has the events after one id, up to and including another.
+type idRange struct {
+	After int64 `json:"after"`
+	Until int64 `json:"until"`
+}
+
+// skipList has the ranges in which all events are kept for their failures.
+type skipList struct {
+	Ranges    []idRange `json:"ranges"`     // in order, and with a gap between any two
+	Declared  []string  `json:"declared"`   // see store.PruneRequest
+	CheckedAt time.Time `json:"checked_at"` // when the last check has ended
+	Checked   int64     `json:"checked"`    // the id up to which the next one has got
+
+	store   store.Store
+	request store.PruneRequest
+}
+
+// skipList returns the stored list if it still holds, and otherwise an empty one.
+func (f facts) skipList(st store.Store, request store.PruneRequest) *skipList {
+	s := new(skipList)
+	if json.Unmarshal([]byte(f.skip), s) != nil || !slices.Equal(s.Declared, request.Declared) {
+		s = &skipList{CheckedAt: time.Now(), Declared: request.Declared}
+	}
+	s.store, s.request = st, request
+	return s
+}
+
+// next returns the first range that has events after id.
+func (s *skipList) next(id int64) (_ idRange, found bool) {
+	i := slices.IndexFunc(s.Ranges, func(r idRange) bool { return r.Until > id })
+	if i < 0 {
+		return idRange{math.MaxInt64, math.MaxInt64}, false
+	}
+	return s.Ranges[i], true
+}
+
+// past returns where a pass goes on that has got to id.
+func (s *skipList) past(id int64) int64 {
+	if r, _ := s.next(id); r.After <= id {
+		return r.Until
+	}
+	return id
+}
+
+// search adds the kept failures that directly follow id. Recent ones don't count, because their copies in Redis have to
+// stay until they are old. An error only ends the search, since the pass can do without it.
+func (s *skipList) search(ctx context.Context, id int64) {
+	for limit := firstPage; ; limit = min(10*limit, largestPage) {
+		id = s.past(id)
+		following, hasFollowing := s.next(id)
+		page, err := s.read(ctx, idRange{id, following.After}, limit)
+		var kept []int64
+		for _, c := range page {
+			if !c.isKept(s.request) || !c.isOld(s.request) {
+				break
+			}
+			kept = append(kept, c.id)
+		}
+		found := idRange{After: id}
+		switch {
+		case err != nil:
+			return
+		case hasFollowing && len(kept) == len(page) && len(page) < limit:
+			found.Until = following.After
+		case len(kept) == 0:
+			return
+		default:
+			found.Until = kept[len(kept)-1]
+		}
+		if db := s.store.Tables().Searching(); taskrows.RecordPruned(ctx, db, db, kept) != nil {
+			return
+		}
+		if s.add(found); s.save(ctx) != nil || len(kept) < limit {
+			return
+		}
+		id = found.Until
+	}
+}
+
+// recheck goes on with the weekly check. It forgets each page in which an event has to be deleted, so that the next pass
+// looks at it.
+func (s *skipList) recheck(ctx context.Context) {
+	for range recheckPages {
+		if len(s.Ranges) == 0 || time.Since(s.CheckedAt).Abs() < recheckEvery {
+			return
+		}
+		r, found := s.next(s.Checked)
+		if !found {
+			s.Checked, s.CheckedAt = 0, time.Now()
+			_ = s.save(ctx) // otherwise the next prune ends the check
+			return
+		}
+		r.After = max(r.After, s.Checked)
+		page, err := s.read(ctx, r, largestPage)
+		if err != nil {
+			return
+		}
+		if len(page) == largestPage {
+			r.Until = page[len(page)-1].id
+		}
+		if slices.ContainsFunc(page, func(c candidate) bool { return !c.isKept(s.request) && c.isOld(s.request) }) {
+			s.remove(r)
+		}
+		if s.Checked = r.Until; s.save(ctx) != nil {
+			return
+		}
+	}
+}
+
+// add takes a range that overlaps no other.
+func (s *skipList) add(added idRange) {
+	all := append(s.Ranges, added)
+	slices.SortFunc(all, func(a, b idRange) int { return cmp.Compare(a.After, b.After) })
+	s.Ranges = nil
+	for _, r := range all {
+		if last := len(s.Ranges) - 1; last >= 0 && s.Ranges[last].Until == r.After {
+			s.Ranges[last].Until = r.Until
+		} else {
+			s.Ranges = append(s.Ranges, r)
+		}
+	}
+	if len(s.Ranges) > maxRanges {
+		s.remove(slices.MinFunc(s.Ranges, func(a, b idRange) int { return cmp.Compare(a.Until-a.After, b.Until-b.After) }))
+	}
+}
+
+func (s *skipList) remove(removed idRange) {
+	var left []idRange
+	for _, r := range s.Ranges {
+		left = append(left, idRange{r.After, min(r.Until, removed.After)}, idRange{max(r.After, removed.Until), r.Until})
+	}
+	s.Ranges = slices.DeleteFunc(left, func(r idRange) bool { return r.Until <= r.After })
+}
+
+// read returns the first events of a range. It then pauses for as long as that took, to leave the database to the claims.
+func (s *skipList) read(ctx context.Context, r idRange, limit int) ([]candidate, error) {
+	db, began := s.store.Tables().Searching(), time.Now()
+	page, err := sqldb.Find(ctx, db, "look for kept failures", scanCandidate, feature.SQL(db).failedBetween,
+		named.Args{"after": r.After, "until": r.Until, "limit": limit})
+	clock.Sleep(ctx, time.Since(began))
+	return page, err
+}
+
+func (s *skipList) save(ctx context.Context) error {
+	value, _ := json.Marshal(s) // cannot fail on the time of a clock
+	return declared.TableOf(s.store).Set(ctx, declared.Fact{Kind: keptRanges, Value: string(value)})
+}
