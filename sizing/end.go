@@ -31,8 +31,8 @@ func SlotsForWait(load Load, wait time.Duration) (int, error) {
 		_, long := other.arrivalWaits()
 		ahead := other.Confidence * float64(other.Backlog)
 		long = max(long, (ahead-float64(other.Workers))/other.lowDrain())
-		if other.RateLimit > 0 { // it lets the deliveries of one second start at once
-			long = max(long, ahead/other.RateLimit-1)
+		if other.RateLimit > 0 {
+			long = max(long, (ahead-atOnce(other.RateLimit))/other.RateLimit)
 		}
 		return long <= wait.Seconds()
 	})

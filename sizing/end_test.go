@@ -2,6 +2,7 @@ package sizing
 
 import (
 	"math"
+	"slices"
 	"testing"
 	"time"
 
@@ -151,5 +152,21 @@ func TestSimulatedArrivalsEndWithTheBacklog(t *testing.T) {
 			p.Run, p.Arrivals = time.Second/4, arrivals
 			wantNear(t, "end", p.end(t, 20), 4000/(80-arrivals), 0.1)
 		}
+	}
+}
+
+// As in a real relay, a tenth of a second's runs start at once, so the last of 50 at 50 per second waits 0.9 s.
+func TestRateLimitHoldsFromTheFirstSecond(t *testing.T) {
+	t.Parallel()
+	s, _ := Scenario("burst")
+	s.Workers, s.Run, s.CV, s.RateLimit, s.NoWindow = 50, time.Millisecond, 0, 50, true
+	s.DueAt = slices.Repeat([]time.Duration{time.Minute}, 50) // after a quiet time
+	if got, err := Simulate(s); err != nil || got.LongWait < 0.85 {
+		t.Errorf("the last run starts after %.2f s: %v", got.LongWait, err)
+	}
+	load := NewLoad(50)
+	load.Workers, load.Run, load.RateLimit = 50, time.Millisecond, 50
+	if slots, err := SlotsForWait(load, 500*time.Millisecond); err == nil && slots > 0 {
+		t.Errorf("%d slots would start them within half a second", slots)
 	}
 }

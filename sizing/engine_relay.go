@@ -68,9 +68,9 @@ func (e *engine) poll(r *relay) {
 	for ; claimed < room && e.isDue(); claimed++ {
 		e.claim(r, int32(e.next))
 		e.next++
-		if e.RateLimit > 0 { // the burst is one second of the rate
+		if e.RateLimit > 0 {
 			gap := seconds(1 / e.RateLimit)
-			e.allowedAt = max(e.allowedAt, e.now-max(0, time.Second-gap)) + gap
+			e.allowedAt = max(e.allowedAt, e.now-seconds((atOnce(e.RateLimit)-1)/e.RateLimit)) + gap
 		}
 	}
 	if claimed > 0 && claimed == room {
