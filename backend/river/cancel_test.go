@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	riverqueue "github.com/riverqueue/river"
 
@@ -30,6 +31,33 @@ func TestJobCancelCancelsADelivery(t *testing.T) {
 			waybilltest.Deliver(t, st)
 			if rows, err := st.Deliveries(t.Context(), store.Filter{Status: waybill.Cancelled}); len(rows) != 1 {
 				t.Errorf("%d deliveries are cancelled: %v", len(rows), err)
+			}
+		})
+	}
+}
+
+func TestJobSnoozeSnoozesADelivery(t *testing.T) {
+	t.Parallel()
+	snooze := riverqueue.JobSnooze(time.Hour)
+	for name, err := range map[string]error{"plain": snooze, "wrapped": fmt.Errorf("sync: %w", snooze)} {
+		bubble.Run(t, name, func(t *testing.T) {
+			reg, results := waybill.NewRegistry("shop"), []error{err, nil, nil}
+			run := func(context.Context, *waybill.Delivery) (err error) {
+				err, results = results[0], results[1:]
+				return err
+			}
+			reg.Add(waybill.Receiver{Key: "sync", Event: "placed", Run: run, Options: waybill.Options{MaxAttempts: 1}})
+			st := waybilltest.SQLite(t, reg)
+			for range 2 { // the second one doesn't wait
+				if _, err := st.FireNow(t.Context(), waybill.Event{Name: "placed", Payload: []byte("{}")}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for i, want := range []waybilltest.Delivered{{Succeeded: 1, Retried: 1}, {}, {Succeeded: 1}} {
+				if got := waybilltest.Deliver(t, st); got != want {
+					t.Errorf("after %d minutes: %+v, want %+v", 31*i, got, want)
+				}
+				waybilltest.Advance(t, st, 31*time.Minute)
 			}
 		})
 	}

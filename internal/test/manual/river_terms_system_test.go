@@ -79,7 +79,7 @@ func TestRiversTerms(t *testing.T) {
 		{"bob", 60, waybill.Succeeded, 1, "", 3},
 		{"", 0, waybill.Failed, 1, "no address", 3},
 		{"cancel", 0, waybill.Cancelled, 1, "JobCancelError", 3},
-		{"snooze", 0, "", 2, "JobSnoozeError", 3},
+		{"snooze", 0, waybill.Pending, 0, "JobSnoozeError", 3},
 		{"client", 0, "", 1, "panic", 3},
 	} {
 		event, err := st.FireNow(ctx, waybill.Envelope{Event: OrderPlaced{Email: c.email}, OccurredAt: noon.Add(c.minute * time.Minute)})
