@@ -122,7 +122,9 @@ func TestAFailureIsOnlyDealtWithOnceItsEventIsDelivered(t *testing.T) {
 					reg, crm := waybill.NewRegistry("shop"), returns(waybill.Permanent(errors.New("refused")))
 					crm.Key, crm.Event, crm.OnFailure = "crm", "bad.order", "crm.failed"
 					reg.Add(crm)
+					var settings prune.Settings
 					if deletion != "" {
+						settings.BatchSize = 1 // so an event goes in several steps
 						reg.SetRetention("crm.failed", 0, deletion)
 					}
 					for i, r := range c.receivers {
@@ -138,8 +140,9 @@ func TestAFailureIsOnlyDealtWithOnceItsEventIsDelivered(t *testing.T) {
 							s.wantFailed("1 delivery to crm failed for good")
 						}
 						time.Sleep(wait)
-						s.once(st)
-						s.once(st)
+						for range 2 {
+							prune.New(st, quiet, settings).Once(s.Context())
+						}
 					}
 					if isGone := s.Count("event WHERE name = 'bad.order'") == 0; isGone != c.isDealtWith {
 						s.Errorf("the event is gone: %t", isGone)
@@ -199,7 +202,7 @@ func TestKeptFailuresDoNotSlowDownThePrune(t *testing.T) {
 		_, _, err = ops.Cancel(s.Context(), st, store.Filter{IDs: []int64{failed[30].ID}, Status: waybill.Failed}, ops.Action{})
 		s.wantError("<nil>", err)
 		time.Sleep(31 * day)
-		s.once(st)
-		prunes("a month after a dismissal", 121)
+		prunes("during the weekly check", 122)
+		prunes("after it", 121)
 	})
 }
