@@ -54,7 +54,16 @@ func startAsynq(s *site, st store.Store, collector *metrics.Collector) (stop fun
 }
 
 func startRabbitMQ(s *site, st store.Store, collector *metrics.Collector) (stop func()) {
-	outbox, err := amqp.NewOutbox(st, services.RabbitMQ(s.T), amqp.OutboxOptions{Metrics: collector, Logger: slog.New(slog.DiscardHandler)})
+	url := services.RabbitMQ(s.T)
+	conn, err := amqp091.Dial(url)
+	s.ok(err)
+	defer conn.Close()
+	channel, err := conn.Channel()
+	s.ok(err)
+	_, err = channel.QueueDeclare("payments", true, false, false, false, nil)
+	s.ok(err)
+	s.ok(channel.QueueBind("payments", "paid", "amq.topic", false, nil)) // otherwise its messages would be cancelled
+	outbox, err := amqp.NewOutbox(st, url, amqp.OutboxOptions{Metrics: collector, Logger: slog.New(slog.DiscardHandler)})
 	s.ok(err)
 	for _, exchange := range []string{"amq.topic", "amq.topic", "unknown"} {
 		s.ok(outbox.PublishNow(s.Context(), exchange, "paid", false, false, amqp091.Publishing{}))
