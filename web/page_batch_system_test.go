@@ -32,6 +32,8 @@ func TestRepairAnImportInABrowser(t *testing.T) {
 	page.WaitFor("Failures in nested batches")
 	for _, look := range []browser.Options{{NoScript: true, Width: 400, Dark: true}, {NoScript: true}} {
 		page.Emulate(look)
+		page.Open(page.Eval("location.href").(string)) // without scripts, Chromium can keep some colours until it next paints
+		page.WaitFor("Failures in nested batches")
 		for _, barrier := range page.Barriers() {
 			t.Errorf("%+v: %s", look, barrier)
 		}
