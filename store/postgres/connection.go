@@ -75,6 +75,7 @@ func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
 		return renewCredentials(ctx, conn)
 	}
 	FollowPrimary(config)
+	extraconn.ShrinkWhenIdle(config, url)
 	own.pool, err = pgxpool.NewWithConfig(context.Background(), config)
 	return own, err
 }

@@ -29,6 +29,20 @@ func TestOwnPoolNamesMistakesOfCopying(t *testing.T) {
 	}
 }
 
+func TestOwnPoolGivesIdleConnectionsBack(t *testing.T) {
+	t.Parallel()
+	for query, want := range map[string]time.Duration{"": 30 * time.Second, "?pool_max_conn_idle_time=1h": time.Hour} {
+		own, err := newOwnPool("postgres://127.0.0.1/app"+query, waybill.NewRegistry("shop"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer own.pool.Close()
+		if config := own.pool.Config(); config.MaxConnIdleTime != want || config.HealthCheckPeriod > 30*time.Second {
+			t.Errorf("%q: closes connections after %s, and looks every %s", query, config.MaxConnIdleTime, config.HealthCheckPeriod)
+		}
+	}
+}
+
 // The setting is that of each connection. So the store works again only if it replaces the
 // connections that were made while the database was read-only.
 func TestReadOnlyDatabase(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/primary"
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
@@ -91,6 +92,7 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 	if !strings.Contains(rawURL, "connect_timeout=") {
 		config.ConnConfig.ConnectTimeout = connectTimeout
 	}
+	extraconn.ShrinkWhenIdle(config, rawURL)
 	settings := config.ConnConfig.RuntimeParams
 	settings["application_name"] = cmp.Or(settings["application_name"], name)
 	settings["client_encoding"] = cmp.Or(settings["client_encoding"], "UTF8")

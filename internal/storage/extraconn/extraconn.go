@@ -8,6 +8,8 @@ package extraconn
 import (
 	"context"
 	"errors"
+	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -64,4 +66,15 @@ func Single(like *pgxpool.Pool) (*pgxpool.Pool, error) {
 			return conn.Ping(ctx) // a full pooler accepts the login, and holds the first statement
 		}
 	})
+}
+
+// ShrinkWhenIdle makes a pool that Waybill creates give back the connections of a peak within a minute, instead of keeping
+// them for pgx's half an hour. The settings in the pool's URL take precedence.
+func ShrinkWhenIdle(config *pgxpool.Config, url string) {
+	if !strings.Contains(url, "pool_max_conn_idle_time") {
+		config.MaxConnIdleTime = 30 * time.Second
+	}
+	if !strings.Contains(url, "pool_health_check_period") {
+		config.HealthCheckPeriod = 15 * time.Second
+	}
 }
