@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/connect/admin"
 	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/storage/ready"
@@ -39,6 +40,8 @@ type process struct {
 	store       store.Store
 	queue       backend.TaskBackend // nil if no lane has one
 	log         *slog.Logger
+	inboxes     []bridge.Inbox
+	outboxes    []bridge.Outbox
 	relayHooks  relay.Hooks
 	workerHooks worker.Hooks
 }
@@ -103,6 +106,11 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	if p.store, err = a.openStore(cmd, a.conns(len(p.relays), p.slots, p.here), mustWrite); err != nil {
 		return err
 	}
+	if a.options.Connect != nil {
+		if p.inboxes, p.outboxes, err = a.options.Connect(p.store); err != nil {
+			return err
+		}
+	}
 	switch err := p.plan().Check(cmd.Context()); {
 	case cmd.Context().Err() != nil:
 		return cmd.Context().Err()
@@ -143,6 +151,16 @@ func (p *process) plan() launch.Process {
 	}
 }
 
+func (p *process) checkReady(ctx context.Context) error {
+	err := p.plan().Check(ctx)
+	for _, outbox := range p.outboxes {
+		if err == nil {
+			err = outbox.Check(ctx)
+		}
+	}
+	return err
+}
+
 // serveAdmin starts the admin endpoint, and sets the hooks that update the metrics.
 func (p *process) serveAdmin() (stop func(), err error) {
 	// Workers would report the same backlog as relays.
@@ -157,7 +175,7 @@ func (p *process) serveAdmin() (stop func(), err error) {
 	_, stop, err = admin.Start(admin.Config{
 		Addr: p.addr, Pprof: p.pprof, Metrics: collector, Logger: p.log,
 		Live:  func() error { return loops.Live(p.poll) },
-		Ready: p.plan().Check,
+		Ready: p.checkReady,
 	})
 	return stop, err
 }

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -13,14 +15,17 @@ import (
 func (a *app) runCommand() *cobra.Command {
 	var p process
 	var prune pruneFlags
+	var lanes []string
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run relays and a worker for all lanes in one process",
-		Long: `Run relays and a worker for all lanes in one process, until it gets SIGTERM or SIGINT.
+		Short: "Run relays and a worker in one process",
+		Long: `Run relays and a worker in one process, until it gets SIGTERM or SIGINT. It serves all lanes,
+unless you use --lane. To give a lane its own process, name the remaining lanes in the others.
 
 You can run several of these processes at once, even alongside separate relays and workers.
 With "--backend local:", you don't need a task queue at all.`,
 		Example: `  bridge run
+  bridge run --lane mail --slots 50
   bridge run --store sqlite:waybill.db --backend local: --receivers receivers.yaml`,
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{service: "true", globalsInHelp: serviceFlags},
@@ -33,20 +38,21 @@ With "--backend local:", you don't need a task queue at all.`,
 			}
 			a.warnOfUnusedPrune(cmd, false)
 			a.recordsKeep = true
-			all := func(string, waybill.LaneOptions) bool { return true }
-			if err := a.declareSome(all); err != nil {
+			serves := func(lane string, _ waybill.LaneOptions) bool { return len(lanes) == 0 || slices.Contains(lanes, lane) }
+			if err := errors.Join(a.declareSome(serves), a.checkLanes(lanes)); err != nil {
 				return err
 			}
-			p.relays = a.lanes(all)
+			p.relays = a.lanes(serves)
 			p.here = p.relays
-			p.queued = a.lanes(func(_ string, options waybill.LaneOptions) bool {
-				return !options.InRelay && !a.queues.isLocal(a.backend)
+			p.queued = a.lanes(func(lane string, options waybill.LaneOptions) bool {
+				return serves(lane, options) && !options.InRelay && !a.queues.isLocal(a.backend)
 			})
 			return stoppedIsSuccess(cmd.Context(), a.deliver(cmd, &p, func(ctx context.Context) error {
 				if p.queue == nil { // all lanes have in_relay: true
 					p.queue = local.New()
 				}
 				return bridge.Run(ctx, p.store, p.queue, bridge.Options{
+					Lanes: lanes, Inboxes: p.inboxes, Outboxes: p.outboxes,
 					Slots: p.slots, Drain: p.drain, Poll: p.poll, Logger: p.log, Quarantine: p.quarantine,
 					RelayHooks: p.relayHooks, WorkerHooks: p.workerHooks,
 					PruneEvery: prune.every, PruneBatchSize: prune.batchSize,
@@ -54,6 +60,8 @@ With "--backend local:", you don't need a task queue at all.`,
 			}))
 		},
 	}
+	cmd.Flags().StringSliceVar(&lanes, "lane", nil, "`lane` to serve; can be repeated (default all lanes)")
+	fromEnv(cmd.Flags(), "lane")
 	a.addKeepFlag(cmd.Flags())
 	prune.add(cmd.Flags())
 	p.addFlags(cmd.Flags())
