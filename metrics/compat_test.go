@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/inboxes"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/compat"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -24,6 +25,8 @@ func TestCompatibleMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer st.Close()
+		_, stop := inboxes.Start(st, "")
+		defer stop()
 		c := New(Config{Store: st, Backlog: true})
 		c.WorkerHooks()
 		c.backlog.update()
@@ -61,6 +64,8 @@ func addEmptySeries(t *testing.T, collector prometheus.Collector) {
 	t.Helper()
 	var vector *prometheus.MetricVec
 	switch collector := collector.(type) {
+	case inboxMetrics:
+		return // it has the series of the Inbox that the test has started
 	case *prometheus.CounterVec:
 		vector = collector.MetricVec
 	case *prometheus.GaugeVec:

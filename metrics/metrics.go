@@ -67,6 +67,7 @@ func New(config Config) *Collector {
 	c := &Collector{registry: config.Store.Info().Registry}
 	c.addRelayMetrics()
 	c.addWorkerMetrics()
+	c.vectors = append(c.vectors, inboxMetrics{config.Store})
 	c.backlog = newBacklog(c, config)
 	return c
 }

@@ -28,6 +28,7 @@ type Report struct {
 	Pauses     []store.Pause `json:"pauses"` // of lanes and receivers
 	Incoming   Incoming      `json:"incoming"`
 	Schedules  []Schedule    `json:"schedules,omitempty"` // by name
+	Inboxes    []Inbox       `json:"inboxes,omitempty"`   // one for each process that runs a RabbitMQ Inbox
 	// Warnings name what the status leaves out, because the role may not read it or the database lacks it. They
 	// also name a replica of MySQL that accepts writes, and old work that has started over because its worker stopped.
 	Warnings []string `json:"warnings,omitempty"`
@@ -72,6 +73,13 @@ type Process struct {
 	// QuickRecovery reports that a kill of this process would be noticed within seconds. Otherwise its runs would wait for
 	// their leases, as they do behind a proxy.
 	QuickRecovery bool `json:"quick_recovery,omitempty"`
+}
+
+// Inbox is a RabbitMQ Inbox in one process.
+type Inbox struct {
+	store.InboxState
+	Process string `json:"process"`
+	Service string `json:"service"`
 }
 
 // Lane is the state of one lane.
@@ -141,6 +149,9 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 		r.Processes = append(r.Processes, Process{
 			Process: process, Differs: state.Differences[process.ID], QuickRecovery: state.Reports[process.ID].Server != "",
 		})
+	}
+	for _, inbox := range state.Inboxes {
+		r.Inboxes = append(r.Inboxes, Inbox(inbox))
 	}
 	for _, process := range state.Lost {
 		r.Lost = append(r.Lost, Process{Process: process, Lost: true})

@@ -1097,6 +1097,30 @@ components:
               total:
                   $ref: '#/components/schemas/ops.Traffic'
                   description: Total is the sum of the periods, the current minute and ArrivedInGaps.
+      ops.Inbox:
+          type: object
+          required: [activity, process, queue, service, since]
+          properties:
+              activity:
+                  description: reading, standby or failing
+                  type: string
+              error:
+                  description: why it is failing, or why its standby doesn't end
+                  type: string
+              process:
+                  type: string
+              queue:
+                  type: string
+              service:
+                  type: string
+              since:
+                  type: string
+                  format: date-time
+              stuck_error:
+                  type: string
+              stuck_event:
+                  description: StuckEvent has a message that keeps failing, and that later ones would have to wait for.
+                  type: integer
       ops.Incoming:
           type: object
           required: [failed, waiting]
@@ -2140,6 +2164,26 @@ components:
               since:
                   type: string
                   format: date-time
+      store.InboxState:
+          type: object
+          required: [activity, queue, since]
+          properties:
+              activity:
+                  description: reading, standby or failing
+                  type: string
+              error:
+                  description: why it is failing, or why its standby doesn't end
+                  type: string
+              queue:
+                  type: string
+              since:
+                  type: string
+                  format: date-time
+              stuck_error:
+                  type: string
+              stuck_event:
+                  description: StuckEvent has a message that keeps failing, and that later ones would have to wait for.
+                  type: integer
       store.Pause:
           type: object
           required: [by, lane, reason, since]
@@ -2236,6 +2280,9 @@ components:
               in_memory:
                   description: InMemory reports that the relay's messages end with its process.
                   type: boolean
+              inbox:
+                  $ref: '#/components/schemas/store.InboxState'
+                  description: Inbox is set if the row is that of a RabbitMQ Inbox, which has no lanes.
               incoming:
                   description: Incoming reports that the relay fires the rows of table incoming. The relay of an Outbox doesn't.
                   type: boolean
@@ -2679,6 +2726,11 @@ components:
                   type: array
                   items:
                       type: string
+              inboxes:
+                  description: one for each process that runs a RabbitMQ Inbox
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Inbox'
               incoming:
                   $ref: '#/components/schemas/ops.Incoming'
               installation:

@@ -6,7 +6,16 @@ import "time"
 func (b *Backend) SetAckAfter(d time.Duration) { b.ackAfter = d }
 
 // SetIdle changes how often an idle Inbox tests the database.
-func (i *Inbox) SetIdle(d time.Duration) { i.idle = d }
+func (i *Inbox) SetIdle(d time.Duration) { i.times.idle = d }
 
-// SetLimits changes how long an Inbox tries a message while the database works, and how long one attempt can take.
-func (i *Inbox) SetLimits(patience, timeout time.Duration) { i.patience, i.timeout = patience, timeout }
+// SetTick changes how often an Inbox tries its line, and looks for another consumer.
+func (i *Inbox) SetTick(d time.Duration) { i.times.tick = d }
+
+// SetGiveWay changes how long an Inbox keeps its messages without a database.
+func (i *Inbox) SetGiveWay(d time.Duration) { i.times.giveWay = d }
+
+// SetForeign changes how long another consumer may have the queue.
+func (i *Inbox) SetForeign(d time.Duration) { i.times.foreign = d }
+
+// SetLimits changes how long later messages wait for one that fails, and how long one attempt can take.
+func (i *Inbox) SetLimits(wait, timeout time.Duration) { i.times.wait, i.times.timeout = wait, timeout }

@@ -12,8 +12,6 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/backend/local"
-	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
 )
@@ -38,27 +36,26 @@ func TestRestartsDoNotUseUpTheDeliveryLimit(t *testing.T) {
 	b := postgresBilling(t)
 	b.declare("limited", amqp091.Table{"x-queue-type": "quorum", "x-delivery-limit": 20})
 	b.publish("limited", orderMessages(1, 50)...)
-	st := b.openWithTargets(true, func(context.Context, orderPlaced) error { return errors.New("permission denied") })
-	inbox := b.inbox(st, "limited", toOrder)
-	inbox.SetLimits(time.Hour, time.Minute)
+	holder, tx := b.db.Begin(b.open(inOrder))
+	_, err := holder.FireAll(t.Context(), orderPlaced{}) // locks the key
+	wantNoError(t, err)
+	inbox := b.inbox(b.openAt(b.db.URL(), 2*time.Second, inOrder), "limited", toOrder)
+	inbox.SetTick(20 * time.Millisecond)
 	for range 10 {
-		before := len(b.log.Lines(logStuck))
-		stop := b.start(inbox.Run)
-		b.awaitLog(before+1, logStuck)
-		stop()
-		poll.Until(t, "the messages are back", func() bool { return b.state("limited").Messages == 50 })
+		ctx, stop := context.WithCancel(t.Context())
+		crashing := b.inbox(b.open(inOrder), "limited", func(message amqp091.Delivery) (any, error) {
+			poll.Until(t, "it has got all messages", func() bool { return ctx.Err() != nil || b.state("limited").Messages == 0 })
+			stop()
+			return toOrder(message)
+		})
+		wantNoError(t, crashing.Run(ctx))
+		b.awaitWaiting("limited", 50)
 	}
 	b.log.Want(t, 0, logAside)
-	stop := b.start(inbox.Run)
+	b.start(inbox.Run)
 	b.awaitLog(50, logAside, "10 times")
-	stop()
-
-	repaired := b.open()
-	b.inbox(repaired, "limited", toOrder)
-	b.start(func(ctx context.Context) error {
-		return bridge.Run(ctx, repaired, local.New(), bridge.Options{Logger: b.options.Logger})
-	})
-	poll.Until(t, "the receiver gets all orders", func() bool { return b.db.Count("history WHERE receiver = 'order.book'") == 50 })
+	wantNoError(t, tx.Rollback())
+	b.wantOrders(span(1, 50)...)
 }
 
 // A message that is moved back from a dead-letter queue can still have the header.
@@ -98,14 +95,14 @@ func TestInboxGetsPastATargetsFunctionThatIsTooSlow(t *testing.T) {
 
 func TestInboxKeepsTheOrderWhileATargetsFunctionFails(t *testing.T) {
 	onEachBilling(t, func(b *billing) {
-		st := b.openWithTargets(true, func(context.Context, orderPlaced) error {
-			if len(b.log.Lines(logStuck))+len(b.log.Lines(logAside)) < 3 {
+		var failures atomic.Int64
+		st := b.openWithTargets(true, func(_ context.Context, order orderPlaced) error {
+			if order.ID == 2 && failures.Add(1) < 10 {
 				return errors.New("connection refused")
 			}
 			return nil
 		})
-		inbox := b.inbox(st, "orders", toOrder)
-		inbox.SetLimits(time.Hour, time.Minute)
+		inbox := b.orderedInbox(st, time.Hour, toOrder)
 		b.publish("orders", orderMessages(1, 5)...)
 		b.start(inbox.Run)
 		b.wantOrders(span(1, 5)...)
@@ -129,7 +126,7 @@ func TestInboxDoesNotWaitForAKeyFunction(t *testing.T) {
 	inbox.SetLimits(time.Hour, time.Minute)
 	b.publish("orders", orderMessages(1, 20)...)
 	b.start(inbox.Run)
-	b.awaitLog(20, logAside)
+	b.awaitCount(20, inLine)
 }
 
 // outage fails each call until it is over, which is right after the fourth attempt to fire.

@@ -35,9 +35,9 @@ func (b *billing) openAt(address string, timeout time.Duration, opts ...waybill.
 	return st
 }
 
-func (b *billing) openBehindProxy() (store.Store, *fault.Proxy) {
+func (b *billing) openBehindProxy(opts ...waybill.Options) (store.Store, *fault.Proxy) {
 	proxy := fault.NewProxy(b, hostOf(b.db.URL()))
-	return b.openAt(through(proxy, b.db.URL()), time.Minute), proxy
+	return b.openAt(through(proxy, b.db.URL()), time.Minute, opts...), proxy
 }
 
 func TestInboxOutlastsConsumerTimeout(t *testing.T) {
@@ -109,6 +109,7 @@ func TestIdleInboxUnsubscribesDuringAnOutage(t *testing.T) {
 	b := postgresBilling(t)
 	st, database := b.openBehindProxy()
 	inbox := b.inbox(st, "orders", toOrder)
+	inbox.SetTick(10 * time.Millisecond)
 	inbox.SetIdle(50 * time.Millisecond)
 	b.start(inbox.Run)
 	b.awaitConsumers(1)

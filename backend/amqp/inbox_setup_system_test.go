@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
@@ -137,6 +138,7 @@ func (b *billing) inbox(st store.Store, queue string, event func(amqp091.Deliver
 	b.Helper()
 	inbox, err := amqp.NewInbox(st, through(b.proxy, b.url), queue, event, b.options)
 	wantNoError(b, err)
+	inbox.SetGiveWay(time.Hour) // or a slow machine would use up deliveries
 	return inbox
 }
 
@@ -194,22 +196,15 @@ func (b *billing) wantOrders(want ...int) {
 	}
 }
 
-// wantSettled stops an Inbox, and checks that it has acknowledged all messages except the rejected ones.
-func (b *billing) wantSettled(stop func(), rejected ...string) {
+// wantSettled stops an Inbox, and checks that it has acknowledged all messages.
+func (b *billing) wantSettled(stop func()) {
 	b.Helper()
 	stop()
 	b.awaitConsumers(0)
 	if left := b.state("orders").Messages; left > 0 {
 		b.Errorf("%d messages are still in the queue", left)
 	}
-	poll.Until(b, "the rejected messages arrive", func() bool { return b.state("rejected").Messages >= len(rejected) })
-	var got []string
-	for range b.state("rejected").Messages {
-		message, _, err := b.channel.Get("rejected", true)
-		wantNoError(b, err)
-		got = append(got, message.MessageId)
-	}
-	if !slices.Equal(got, rejected) {
-		b.Errorf("rejected %q, want %q", got, rejected)
+	if n := b.state("rejected").Messages; n > 0 {
+		b.Errorf("%d messages were rejected", n)
 	}
 }

@@ -22,8 +22,6 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
-	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -102,25 +100,6 @@ func TestInboxLogsACopyThatWasPublishedAgain(t *testing.T) {
 	b.log.Want(t, 2, "skipped a message as a copy", "message.id=lamp")
 }
 
-func TestInboxWarnsAboutAStream(t *testing.T) {
-	b := postgresBilling(t)
-	b.declare("stream", amqp091.Table{"x-queue-type": "stream"})
-	st := b.open()
-	b.publish("orders", orderMessage("a", 1))
-	b.start(b.inbox(st, "orders", toOrder).Run)
-	b.wantOrders(1)
-	b.log.Want(t, 0, "is a stream")
-
-	b.start(b.inbox(st, "stream", toOrder).Run)
-	poll.Until(t, "a message from the stream", func() bool {
-		b.publish("stream", orderMessage("b", 2)) // those from before the subscription are skipped
-		return b.db.Count("event") == 2
-	})
-	if len(b.log.Lines("is a stream", "queue=stream")) == 0 {
-		t.Error("the inbox hasn't warned that it can skip messages")
-	}
-}
-
 func TestMessageIDIsTheCorrelationID(t *testing.T) {
 	b := postgresBilling(t)
 	b.publish("orders", amqp091.Publishing{MessageId: "junk"}, orderMessage("plain", 1), orderMessage("envelope", 2),
@@ -154,6 +133,7 @@ func TestInboxKeepsTheTrace(t *testing.T) {
 	b.wantOrders(1, 2, 3)
 	var got []string
 	for _, event := range b.events("order.placed") {
+		delete(event.Headers, "waybill-message-id")
 		got = append(got, fmt.Sprint(event.Headers))
 	}
 	want := []string{"map[baggage:tenant=7 traceparent:" + parent + " tracestate:a=b]", "map[traceparent:" + parent + "]", "map[]"}
@@ -162,7 +142,7 @@ func TestInboxKeepsTheTrace(t *testing.T) {
 	}
 }
 
-func TestInboxOnlyRejectsWhatTheFunctionRejects(t *testing.T) {
+func TestInboxOnlyDropsWhatTheFunctionCancels(t *testing.T) {
 	onEachBilling(t, func(b *billing) {
 		type undeclared struct{}
 		byID := waybill.KeyOf(func(order orderPlaced) string { return fmt.Sprint(100 / order.ID) }) // panics at 0
@@ -194,13 +174,14 @@ func TestInboxOnlyRejectsWhatTheFunctionRejects(t *testing.T) {
 			return toOrder(message)
 		}).Run)
 		b.wantOrders(span(1, 9)...)
-		b.wantSettled(stop, "permanent")
-		if n := b.db.Count("delivery WHERE receiver = 'inbox.orders'"); n != 7 {
-			b.Errorf("%d messages are set aside, want 7", n)
+		b.wantSettled(stop)
+		if n := b.db.Count("delivery WHERE receiver = 'inbox.orders'"); n != 8 {
+			b.Errorf("%d messages are set aside, want 8", n)
 		}
-		b.log.Want(b, 1, "rejected a message", "permanent", "it isn't an order")
-		b.log.Want(b, 7, "set a message aside")
+		b.log.Want(b, 8, "set a message aside")
 		b.log.Want(b, 1, "set a message aside", "the type is not declared")
+		b.deliver(st)
+		b.awaitCount(1, failedAside+" AND error LIKE '%t an order'")
 		b.log.Want(b, 0, "confidential")
 	})
 }
@@ -210,7 +191,7 @@ func TestNextReleaseStoresTheMessagesThatWereSetAside(t *testing.T) {
 		odd := amqp091.Publishing{
 			MessageId: "\xff\x00", Type: "order.v2", AppId: "shop", ContentType: "application/protobuf", CorrelationId: "c",
 			Priority: 3, DeliveryMode: 2, Timestamp: time.Unix(1_800_000_000_000, 0), Body: []byte("\x00\xff"),
-			Headers: amqp091.Table{"version": int32(2), "tags": []any{"a", nil}},
+			Headers: amqp091.Table{"version": int32(2), "tags": []any{"a", nil}, "sent": time.Unix(1_800_000_000_000, 0)},
 		}
 		bodies := []string{"", "<order/>", `"\u0000 \ud800"`, strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)}
 		messages := []amqp091.Publishing{odd, odd, {Headers: amqp091.Table{"\xff": 1, "far": time.Unix(math.MaxInt32<<12, 0)}}}
@@ -299,24 +280,6 @@ func TestInboxLimitsTheBytesOfATransaction(t *testing.T) {
 	if n := st.largest.Load(); n > 2 {
 		t.Errorf("%d messages of 2 MiB in one transaction, want at most 2", n)
 	}
-}
-
-func TestInboxRejectsAMessageThatIsTooLargeForMySQL(t *testing.T) {
-	t.Parallel()
-	b := newBilling(t, services.RabbitMQ(t), stores.MySQL(t, shared))
-	var limit int
-	wantNoError(t, b.db.SQL().QueryRow("SELECT @@max_allowed_packet").Scan(&limit))
-	if limit > 16<<20 {
-		t.Skip("RabbitMQ 4 doesn't accept a message that is too large for this server")
-	}
-	large := amqp091.Publishing{MessageId: "large", Body: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", limit-2))}
-	b.publish("orders", orderMessage("1", 1), large, orderMessage("2", 2))
-	stop := b.start(b.inbox(b.open(), "orders", func(message amqp091.Delivery) (any, error) {
-		return waybill.Event{Name: "order.placed", Payload: message.Body}, nil
-	}).Run)
-	b.wantOrders(1, 2)
-	b.wantSettled(stop, "large")
-	b.log.Want(t, 1, "rejected a message", "max_allowed_packet")
 }
 
 func TestNewInboxChecksItsArguments(t *testing.T) {

@@ -31,6 +31,9 @@ func TestMain(m *testing.M) {
 	if urls, ok := os.LookupEnv(shopVariable); ok {
 		runShop(strings.Fields(urls))
 	}
+	if urls, ok := os.LookupEnv(archiveVariable); ok {
+		runArchive(strings.Fields(urls))
+	}
 	backendtest.ConsumerProcess(func(process string) (backend.TaskBackend, error) {
 		queueType, brokerURL, _ := strings.Cut(process, " ")
 		return amqp.Open(brokerURL, amqp.Options{Classic: queueType == "classic"})

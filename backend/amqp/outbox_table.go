@@ -63,6 +63,10 @@ func encodeField(value any) (any, error) {
 			elements = append(elements, encoded)
 		}
 		return elements, nil
+	case time.Time:
+		if year := value.Year(); year < 0 || year > 9999 { // as when a client has sent milliseconds
+			return []any{"seconds", value.Unix()}, nil
+		}
 	}
 	return []any{fmt.Sprintf("%T", value), value}, nil
 }
@@ -74,6 +78,11 @@ var fieldTypes = map[string]func(json.RawMessage) (any, error){
 	"uint8": decodeAs[uint8], "uint16": decodeAs[uint16], "uint32": decodeAs[uint32],
 	"float32": decodeAs[float32], "float64": decodeAs[float64],
 	"[]uint8": decodeAs[[]byte], "time.Time": decodeAs[time.Time], "amqp091.Decimal": decodeAs[amqp.Decimal],
+	"seconds": func(text json.RawMessage) (any, error) {
+		var seconds int64
+		err := json.Unmarshal(text, &seconds)
+		return time.Unix(seconds, 0), err
+	},
 	"binary": func(text json.RawMessage) (any, error) {
 		var value []byte
 		err := json.Unmarshal(text, &value)

@@ -1,19 +1,19 @@
-// Command rabbitmq-inbox books each order in the RabbitMQ queue "orders" exactly once. Declare that queue, create the
-// table bookings (order_id bigint, cents bigint), and set DATABASE_URL and RABBITMQ_URL.
+// Command rabbitmq-inbox is a whole service. It books each payment in the RabbitMQ queue "payments" once, in the order of
+// its account, and confirms it in the queue "booked". Declare those queues, set DATABASE_URL and RABBITMQ_URL, run
+// "bridge migrate", and create the table bookings (payment bigint, cents bigint).
 package main
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log"
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
@@ -24,75 +24,74 @@ import (
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
-type OrderPlaced struct {
-	ID    int64 `json:"id"`
-	Cents int64 `json:"cents"`
+type Payment struct {
+	ID      int64  `json:"id"`
+	Account string `json:"account"`
+	Cents   int64  `json:"cents"`
 }
 
-// bookings is a repository. Its DB joins the transaction of the receiver that calls it.
-type bookings struct{ db *postgres.DB }
-
-func (b bookings) add(ctx context.Context, order OrderPlaced) error {
-	_, err := b.db.Exec(ctx, "INSERT INTO bookings (order_id, cents) VALUES ($1, $2)", order.ID, order.Cents)
-	return err
-}
+// InstantPayment has its own event, so that it doesn't wait behind a backlog of the others.
+type InstantPayment Payment
 
 func toEvent(message amqp091.Delivery) (any, error) {
-	var order OrderPlaced
-	if err := json.Unmarshal(message.Body, &order); err != nil {
+	var payment Payment
+	if err := json.Unmarshal(message.Body, &payment); err != nil {
 		return nil, err
 	}
-	if order.ID == 0 { // null and {} are valid JSON
-		return nil, errors.New("the order doesn't have an id")
+	if payment.ID == 0 { // null and {} are valid JSON
+		return nil, errors.New("the payment doesn't have an id")
 	}
-	return order, nil
+	if message.Priority > 0 {
+		return InstantPayment(payment), nil
+	}
+	return payment, nil
 }
 
-func consume(ctx context.Context, st store.Store) error {
-	inbox, err := waybillamqp.NewInbox(st, os.Getenv("RABBITMQ_URL"), "orders", toEvent)
-	if err != nil {
+// book commits the row, the message and the delivery's success together.
+func book(ctx context.Context, tx pgx.Tx, payment Payment) error {
+	if _, err := tx.Exec(ctx, "INSERT INTO bookings (payment, cents) VALUES ($1, $2)", payment.ID, payment.Cents); err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancel(ctx)
-	stopped := make(chan error)
-	go func() { stopped <- inbox.Run(ctx) }()
-	err = bridge.Run(ctx, st, local.New())
-	stop()
-	return errors.Join(err, <-stopped)
+	booked := amqp091.Publishing{Body: fmt.Appendf(nil, `{"id": %d}`, payment.ID)}
+	return waybillamqp.OutboxFrom(ctx).PublishWithContext(ctx, "", "booked", false, false, booked)
 }
 
-func run(ctx context.Context) error {
-	config, err := pgxpool.ParseConfig(os.Getenv("DATABASE_URL"))
-	if err != nil {
-		return err
-	}
-	config.MaxConns = 14 // each of the worker's 10 slots needs one for its transaction
-	pool, err := pgxpool.NewWithConfig(ctx, config)
-	if err != nil {
-		return err
-	}
-	defer pool.Close()
-	if _, err := postgres.Migrate(ctx, pool); err != nil {
-		return err
-	}
+func declare() *waybill.Registry {
+	reg := waybill.NewRegistry("ledger")
+	waybill.Declare[Payment](reg, "payment.made")
+	waybill.Declare[InstantPayment](reg, "payment.made-instantly")
+	byAccount := &waybill.Flow{Key: waybill.KeyOf(func(p Payment) string { return p.Account }), Ordered: true}
+	waybill.OnTx(reg, "payment.book", book, waybill.Options{Flow: byAccount})
+	waybill.OnTx(reg, "payment.book-instantly", func(ctx context.Context, tx pgx.Tx, p InstantPayment) error {
+		return book(ctx, tx, Payment(p))
+	}, waybill.Options{Lane: "urgent"})
+	return reg
+}
 
-	repository := bookings{postgres.NewDB(pool)}
-	reg := waybill.NewRegistry("shop")
-	waybill.Declare[OrderPlaced](reg, "order.placed")
-	waybill.OnTx(reg, "order.book", func(ctx context.Context, _ pgx.Tx, order OrderPlaced) error {
-		return repository.add(ctx, order)
-	}, waybill.Options{Lease: 30 * time.Second})
-	st, err := postgres.Open(ctx, pool, reg)
+func serve(ctx context.Context, st store.Store, url string) error {
+	inbox, err := waybillamqp.NewInbox(st, url, "payments", toEvent)
 	if err != nil {
 		return err
 	}
-	return consume(ctx, st)
+	outbox, err := waybillamqp.NewOutbox(st, url)
+	if err != nil {
+		return err
+	}
+	return bridge.Run(ctx, st, local.New(), bridge.Options{
+		Inboxes:  []bridge.Inbox{inbox},
+		Outboxes: []bridge.Outbox{outbox},
+	})
 }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx); err != nil {
+	st, err := postgres.NewFromURL(os.Getenv("DATABASE_URL"), declare())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer st.Close()
+	if err := serve(ctx, st, os.Getenv("RABBITMQ_URL")); err != nil {
 		log.Fatal(err)
 	}
 }

@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"unicode/utf8"
@@ -11,13 +12,18 @@ import (
 func EncodeBytes(data []byte) (payload json.RawMessage, encoding string) {
 	switch {
 	case !utf8.Valid(data):
-		payload, _ = json.Marshal(data)
-		return payload, "base64"
+		return EncodeBase64(data)
 	case !json.Valid(data):
 		payload, _ = json.Marshal(string(data))
 		return payload, "text"
 	}
 	return data, "json"
+}
+
+// EncodeBase64 is like EncodeBytes, but always needs four bytes for three.
+func EncodeBase64(data []byte) (payload json.RawMessage, encoding string) {
+	payload = append(make([]byte, 0, base64.StdEncoding.EncodedLen(len(data))+2), '"')
+	return append(base64.StdEncoding.AppendEncode(payload, data), '"'), "base64"
 }
 
 // DecodeBytes returns what EncodeBytes was given.

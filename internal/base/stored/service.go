@@ -39,16 +39,10 @@ func IsRabbitMQOutbox(receiver string) bool {
 	return receiver == RabbitMQOutbox || strings.HasPrefix(receiver, RabbitMQOutbox+"@")
 }
 
-// InboxKeyPrefix begins the dedupe keys that an Inbox chooses itself.
-const InboxKeyPrefix = "inbox:"
-
-// InboxEvent returns the event of the messages that an Inbox has set aside for a receiver.
-func InboxEvent(receiver string) string { return OwnPrefix + receiver }
-
 // IsPerService reports whether the receivers of an event exist once in each service. Waybill chooses their names, so a
 // second service can't avoid them. It runs such a receiver under the name from OfService instead.
 func IsPerService(event string) bool {
-	return event == RabbitMQOutbox || strings.HasPrefix(event, InboxEvent("inbox."))
+	return event == RabbitMQOutbox || strings.HasPrefix(event, InboxEvent(InboxPrefix))
 }
 
 // UnplannedNote follows the lane in the notification for a placeholder that a relay wouldn't look for by itself.

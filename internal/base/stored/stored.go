@@ -15,6 +15,7 @@
 //	event.dedupe_key        the same, beginning with 9999          an OrderedLabel, which finds a task too
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
 //	event.headers           AsynqHeader                            the options of an Asynq task
+//	event.headers           ExpirationHeader                       how long a delivery may wait for its first attempt
 //	event.keep_seconds      1, with DeleteHeader                   KeepAtOnce
 //	event.name              begins with "waybill."                 an event of Waybill itself
 //	event.suppressed        Deleting                               a prune has deleted a part of the history
@@ -25,6 +26,7 @@
 //	history.error           contains Unreceived                    no receiver got the delivery's failure event
 //	history.error           begins with Expired                    the delivery has expired
 //	incoming.retry_at       not before due_at, without an error    the row is waiting, and hasn't failed
+//	pause.by                begins with PausedByInbox              no replica of an Inbox reads its queue
 //	pause.lane              a CommandKind                          a schedule is paused, or is to run now
 //	process.digest          see heartbeat.Digest                   the declarations of a process
 //	subscription.receiver   DeclarationsRow                        its revision is that of table declaration

@@ -2,6 +2,7 @@ package owners
 
 import (
 	"context"
+	"slices"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -32,6 +33,22 @@ func (r *Records) UsesOf(ctx context.Context, db sqldb.Tables, key string) ([]Ke
 		keys = append(keys, stored.DedupeKeyOf(key, service))
 	}
 	return sqldb.Find(ctx, db.Searching(), "find the events with the dedupe key", ScanKeyUse, feature.SQL(db).keyUses, named.Args{"keys": keys})
+}
+
+// Earlier returns the events that keep a service from using dedupe keys, by key.
+func (r *Records) Earlier(ctx context.Context, db sqldb.Tables, service string, keys []string) (map[string]KeyUse, error) {
+	all := slices.Clone(keys)
+	for _, key := range keys {
+		all = append(all, r.OwnKey(&waybill.Plan{DedupeKey: key, Service: service}))
+	}
+	uses, err := sqldb.Find(ctx, db, "find the events with the dedupe keys", ScanKeyUse, feature.SQL(db).keyUses, named.Args{"keys": all})
+	earlier := map[string]KeyUse{}
+	for _, key := range keys {
+		if _, use := r.KeyToStore(&waybill.Plan{DedupeKey: key, Service: service}, uses); use.Event != 0 {
+			earlier[key] = use
+		}
+	}
+	return earlier, err
 }
 
 // OwnKey returns what is stored for an event's dedupe key if another service's event has the plain one, or "" if that

@@ -38,9 +38,11 @@ const (
 type Declaration struct {
 	Lane string `json:"lane,omitempty"`
 	// Events has the names and patterns, each with the time since which no running process declares it, or the zero time.
-	Events    map[string]time.Time `json:"events,omitempty"`
-	Keyed     bool                 `json:"keyed,omitempty"` // it has a key or targets function
-	OnFailure string               `json:"on_failure,omitempty"`
+	Events     map[string]time.Time `json:"events,omitempty"`
+	Keyed      bool                 `json:"keyed,omitempty"` // it has a key or targets function
+	OnFailure  string               `json:"on_failure,omitempty"`
+	Ordered    bool                 `json:"ordered,omitempty"`
+	Subscribes bool                 `json:"subscribes,omitempty"` // to the events of all services
 
 	// Parked means that the name is from stored.OfService: this service declares a receiver that another one owns.
 	Parked bool `json:"parked,omitempty"`

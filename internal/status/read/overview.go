@@ -52,10 +52,18 @@ type Overview struct {
 	At        time.Time       // by the database's clock
 	Processes []store.Process // the running ones, by id; only relays have a Queue
 	Lost      []store.Process // ended in the last hour without a stop
+	Inboxes   []Inbox         // the running ones, by id
 	Pauses    []store.Pause   // of lanes and receivers
 	Lanes     []*Lane         // of the declarations and the running processes, by name
 
 	Reports map[string]store.QueueState // of the running relays and workers, by id
+}
+
+// Inbox is a RabbitMQ Inbox in one process.
+type Inbox struct {
+	store.InboxState
+	Process string `json:"process" dashboard:"show"`
+	Service string `json:"service" dashboard:"show"`
 }
 
 // Lane is the state of one lane.
@@ -103,6 +111,9 @@ func (o *Overview) addProcesses(all []store.Process) {
 			process.Queue = nil
 		}
 		switch age := o.Age(process.SeenAt); {
+		case reported.Inbox != nil && age <= heartbeat.Alive:
+			o.Inboxes = append(o.Inboxes, Inbox{InboxState: *reported.Inbox, Process: process.ID, Service: reported.Service})
+		case reported.Inbox != nil: // its messages go back to RabbitMQ
 		case age <= heartbeat.Alive:
 			o.Reports[process.ID] = reported
 			o.Processes = append(o.Processes, process)

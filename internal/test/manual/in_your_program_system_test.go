@@ -58,9 +58,9 @@ func addMetrics(mux *http.ServeMux, st store.Store, queue backend.TaskBackend, o
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 }
 
-func addReadiness(mux *http.ServeMux, st store.Store, queue backend.TaskBackend) {
+func addReadiness(mux *http.ServeMux, st store.Store, queue backend.TaskBackend, options bridge.Options) {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		if err := bridge.Check(r.Context(), st, queue); err != nil {
+		if err := bridge.Check(r.Context(), st, queue, options); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})
@@ -143,7 +143,7 @@ func TestGuideMiddlewareAndHandlers(t *testing.T) {
 		options := bridge.Options{Middleware: []worker.Middleware{reportErrors(report)}, Logger: slog.New(slog.DiscardHandler)}
 		mux, queue := http.NewServeMux(), local.New()
 		addMetrics(mux, st, queue, &options)
-		addReadiness(mux, st, queue)
+		addReadiness(mux, st, queue, options)
 		if err := addDashboard(mux, st); err != nil {
 			t.Fatal(err)
 		}

@@ -28,8 +28,13 @@ func (t OwnIDTables) inHeaders(where *Where, text string) string {
 // hasMessageID returns the condition for the messages with an id. generated is the result of findGeneratedID.
 func (t OwnIDTables) hasMessageID(where *Where, id string, generated int64) string {
 	value, _ := json.Marshal(id) // cannot fail on text
-	return `name = ` + where.Param(stored.RabbitMQOutbox) +
+	published := `name = ` + where.Param(stored.RabbitMQOutbox) +
 		` AND (id = ` + where.Param(generated) + ` OR ` + t.inHeaders(where, messageIDField+string(value)) + `)`
+	received := t.inHeaders(where, `"`+stored.InboxMessageIDHeader+`":`+string(value))
+	// The Inbox of 0.14.0 only kept the id as the default correlation id.
+	receivedEarlier := `correlation_id = ` + where.Param(id) + ` AND dedupe_key LIKE ` + where.Param(stored.InboxKeyPrefix+"%") +
+		` AND NOT COALESCE(` + t.inHeaders(where, `"`+stored.InboxMessageIDHeader+`":`) + `, false)`
+	return `(` + published + ` OR ` + received + ` OR ` + receivedEarlier + `)`
 }
 
 var version5 = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-5[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$`)

@@ -1,0 +1,168 @@
+//go:build system || soak
+
+package amqp_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/internal/test/soak"
+	"github.com/waybill-go/waybill/internal/test/stores"
+)
+
+const logStopped = "it has stopped reading"
+
+func anonymous(messages []amqp091.Publishing) []amqp091.Publishing {
+	for n := range messages {
+		messages[n].MessageId = ""
+	}
+	return messages
+}
+
+func padded(message amqp091.Publishing, size int) amqp091.Publishing {
+	message.Body = append(message.Body, bytes.Repeat([]byte(" "), size-len(message.Body))...)
+	return message
+}
+
+// awaitWaiting also waits for RabbitMQ to take back what a consumer had.
+func (b *billing) awaitWaiting(queue string, n int) {
+	b.Helper()
+	poll.Until(b, fmt.Sprint(n, " messages in ", queue), func() bool {
+		state := b.state(queue)
+		return state.Messages == n && state.Consumers == 0
+	})
+}
+
+// Unlike a container's limit, a cap on writable memory needs no privileges. But it also counts what Go only reserves, so it
+// has to be higher, and the test checks the resident peak as well.
+func TestInboxStoresLargeMessagesWithin256MB(t *testing.T) {
+	b := postgresBilling(t)
+	b.open()
+	b.declare("large", amqp091.Table{"x-queue-type": "classic", "x-queue-mode": "lazy"})
+	sizes := slices.Concat(slices.Repeat([]int{16 << 20}, soak.Size(6, 30)), slices.Repeat([]int{2 << 20}, soak.Size(100, 220)))
+	for n, size := range sizes {
+		body := `{"Text": "` + strings.Repeat("<a/>", size/4-3) + `"}`
+		if n%3 == 2 { // it is set aside
+			body = strings.Repeat("<a/>", size/4)
+		}
+		b.publish("large", amqp091.Publishing{MessageId: fmt.Sprint(n), Body: []byte(body)})
+	}
+	cmd := exec.Command("sh", "-c", `ulimit -d 350000 && ulimit -s 256 && exec "$0"`, os.Args[0])
+	cmd.Env = append(os.Environ(), archiveVariable+"="+b.db.URL()+" "+b.url, "GOGC=100", "GOMEMLIMIT=off", "MALLOC_ARENA_MAX=1")
+	archive, err := process.Start(cmd)
+	wantNoError(t, err)
+	defer archive.Kill()
+	poll.Until(t, "all messages are stored", func() bool { return b.db.Count("event") == len(sizes) || !archive.Running() })
+	if !archive.Running() {
+		t.Fatalf("it has crashed after %d messages:\n%.500s", b.db.Count("event"), archive.Log())
+	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", archive.PID()))
+	wantNoError(t, err)
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	var kB int
+	_, err = fmt.Sscan(peak, &kB)
+	if t.Logf("the peak was %d kB", kB); err != nil || kB > 256<<10 {
+		t.Errorf("it has used more than 256 MB: %v", err)
+	}
+}
+
+func TestInboxStopsAtAMessageThatItCannotTake(t *testing.T) {
+	t.Parallel()
+	nested := amqp091.Table{}
+	for range 40 {
+		nested = amqp091.Table{"inner": nested}
+	}
+	for _, queueType := range []string{"quorum", "classic"} {
+		for name, c := range map[string]struct {
+			message amqp091.Publishing
+			reason  string
+		}{
+			"unparsable":     {amqp091.Publishing{Headers: nested}, "can't parse the headers"},
+			"just too large": {padded(orderMessage("", 0), 100_001), "raise InboxOptions.MaxMessageSize"},
+			"far too large":  {padded(orderMessage("", 0), 8<<20), "raise InboxOptions.MaxMessageSize"},
+		} {
+			t.Run(queueType+"/"+name, func(t *testing.T) {
+				b := postgresBilling(t)
+				arguments := amqp091.Table{"x-queue-type": queueType}
+				if queueType == "quorum" {
+					arguments["x-delivery-limit"] = 2
+				}
+				b.declare("mixed", arguments)
+				b.publish("mixed", slices.Concat(anonymous(orderMessages(1, 150)), []amqp091.Publishing{c.message}, orderMessages(151, 170))...)
+				b.options.MaxMessageSize = 100_000
+				for range 4 { // neither restarts nor other replicas use up deliveries
+					before := len(b.log.Lines(logStopped))
+					st := b.open()
+					stop := b.start(b.inbox(st, "mixed", toOrder).Run)
+					b.awaitLog(before+1, logStopped)
+					wantError(t, check(t, st), c.reason)
+					stop()
+				}
+				b.wantOrders(span(1, 150)...)
+				b.awaitWaiting("mixed", 21)
+				b.wantProblem(c.reason, "bridge resume")
+			})
+		}
+	}
+}
+
+func TestAHigherMaxMessageSizeGetsPastTheMessage(t *testing.T) {
+	b := postgresBilling(t)
+	b.publish("orders", orderMessage("1", 1), padded(orderMessage("2", 2), 2000), orderMessage("3", 3))
+	b.options.MaxMessageSize = 1000
+	b.start(b.inbox(b.open(), "orders", toOrder).Run)
+	b.awaitLog(1, logStopped)
+	b.options.MaxMessageSize = 2000
+	st := b.open()
+	b.start(b.inbox(st, "orders", toOrder).Run)
+	b.wantOrders(1, 2, 3)
+	poll.Until(t, "the pause ends", func() bool { return b.db.Count("pause") == 0 })
+}
+
+func TestInboxStopsAtAMessageThatIsTooLargeForMySQL(t *testing.T) {
+	t.Parallel()
+	b := newBilling(t, services.RabbitMQ(t), stores.MySQL(t, shared))
+	var limit int
+	wantNoError(t, b.db.SQL().QueryRow("SELECT @@max_allowed_packet").Scan(&limit))
+	if limit > 16<<20 {
+		t.Skip("RabbitMQ 4 doesn't accept a message that is too large for this server")
+	}
+	markup := amqp091.Publishing{MessageId: "markup", Body: bytes.Repeat([]byte("<a/>"), limit/8)}
+	large := amqp091.Publishing{MessageId: "large", Body: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", limit-2))}
+	b.publish("orders", orderMessage("1", 1), markup, large, orderMessage("2", 2))
+	st := b.open()
+	b.start(b.inbox(st, "orders", func(message amqp091.Delivery) (any, error) {
+		return waybill.Event{Name: "order.placed", Payload: message.Body}, nil
+	}).Run)
+	b.awaitLog(1, logStopped, "max_allowed_packet")
+	b.wantOrders(1)
+	b.log.Want(t, 1, logAside, "markup")
+	b.awaitWaiting("orders", 2)
+
+	_, _, err := b.channel.Get("orders", true)
+	wantNoError(t, err)
+	_, err = st.Resume(t.Context(), waybill.DefaultLane, "inbox.orders")
+	wantNoError(t, err)
+	b.wantOrders(1, 2)
+}
+
+func TestInboxRefusesAStream(t *testing.T) {
+	b := postgresBilling(t)
+	b.declare("stream", amqp091.Table{"x-queue-type": "stream"})
+	st := b.open()
+	b.start(b.inbox(st, "stream", toOrder).Run)
+	b.awaitLog(1, "use a classic or quorum queue")
+	wantError(t, check(t, st), "use a classic or quorum queue")
+	b.log.Want(t, 0, logReading)
+}

@@ -1,0 +1,284 @@
+package amqp
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/inboxes"
+	"github.com/waybill-go/waybill/store"
+)
+
+// An ordered receiver runs events in the order in which they were fired, so a message that fails mustn't be fired after a
+// later one. Leaving the later ones in RabbitMQ would stop the queue for each piece of junk in turn. So the Inbox sets
+// them aside too, and they form a line in the database, where all their waits run at the same time.
+//
+// The line's deliveries are due in a day, which keeps workers away. The replica that reads the queue tries the first one
+// each second, and fires them in order. Dedupe keys make that safe to repeat, so it cancels their deliveries afterwards.
+//
+// It only gives up on a message that has had its time and is holding up a good one. So if a release fails for every
+// message, the line just grows, and the next release fires all of it in order.
+
+// lineKept is when a worker hands a message in the line to the operators, in case no Inbox runs any more.
+const lineKept = 24 * time.Hour
+
+// inboxLine is what a subscription knows about the line.
+type inboxLine struct {
+	isOpen   bool    // it may have messages
+	events   []int64 // its front, in order
+	isStuck  bool    // its first message has failed
+	hasGrown bool    // since events was read
+	err      error   // of the database, in the last step
+
+	good    int64 // the event of a message that could be fired
+	checked int64 // up to this event, the search for one has been in vain
+}
+
+func (m *inboxMessage) isInLine() bool { return m.shelf == forLine }
+
+// addToLine takes a nil fault for a message that only has to wait.
+func (r *inboxReader) addToLine(m *inboxMessage, fault error) {
+	r.setAside(m, forLine, fault)
+	m.envelope.DedupeKey = m.key + ":line"
+	m.envelope.DueAt, m.envelope.Delete = time.Now().Add(lineKept), waybill.WhenSucceeded // the real event has its own retention
+	r.line.isOpen, r.line.hasGrown = true, true
+}
+
+// advanceLine fires what it can. It never waits for a repair, because new messages have to be set aside meanwhile.
+func (r *inboxReader) advanceLine(ctx context.Context) {
+	for r.line.isOpen && r.alive() && ctx.Err() == nil {
+		hasMoved, err := r.stepLine(ctx)
+		r.line.err = err
+		r.reportReading()
+		if err != nil && ctx.Err() == nil {
+			r.quiet.WarnContext(ctx, "the inbox can't pass on the messages that it has set aside, trying again", "error", err)
+		}
+		if !hasMoved {
+			return
+		}
+		r.reportStuck(0, nil)
+	}
+}
+
+// reportReading is for a subscription that can store messages.
+func (r *inboxReader) reportReading() {
+	if err := r.line.err; err != nil {
+		r.report(inboxes.Failing, fmt.Errorf("pass on the messages that are set aside: %w", err))
+	} else {
+		r.report(inboxes.Reading, nil)
+	}
+}
+
+func (r *inboxReader) reportStuck(event int64, err error) {
+	if r.state.SetStuck(event, err) {
+		heartbeat.Soon(r.store)
+	}
+}
+
+// stepLine deals with the front of the line.
+func (r *inboxReader) stepLine(ctx context.Context) (hasMoved bool, err error) {
+	l := &r.line
+	if len(l.events) == 0 {
+		if l.events, err = r.waitingEvents(ctx, nil); err != nil {
+			return false, err
+		}
+		l.isOpen = len(l.events) > 0
+		return true, nil
+	}
+	front := l.events[:min(len(l.events), inboxMessages)]
+	if l.isStuck {
+		front = front[:1]
+	}
+	events, through, err := r.load(ctx, front)
+	if err != nil {
+		return false, err
+	}
+	done, fault := r.fireInOrder(ctx, events)
+	if done < len(events) {
+		through = events[done].ID - 1
+	}
+	if l.isStuck = fault != nil; l.isStuck && done == 0 {
+		if hasGivenUp, err := r.giveUpIfDue(ctx, events[0], fault); !hasGivenUp {
+			return false, err
+		}
+		done, through = 1, events[0].ID
+	}
+	if err := r.removeFromLine(ctx, events[:done]); err != nil {
+		return false, err
+	}
+	next, _ := slices.BinarySearch(l.events, through+1)
+	l.events = l.events[next:]
+	return true, nil
+}
+
+// waitingEvents returns the events in the line, in order. If among isn't nil, it only looks at those.
+func (r *inboxReader) waitingEvents(ctx context.Context, among []int64) (events []int64, err error) {
+	filter := store.Filter{Receiver: r.ownReceiver(), Events: among, State: "scheduled", Limit: 10 * inboxMessages}
+	for {
+		page, err := r.store.Deliveries(ctx, filter)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range page {
+			if d.Receiver == filter.Receiver { // the filter covers both names
+				events = append(events, d.EventID)
+			}
+		}
+		if len(page) < filter.Limit {
+			slices.Sort(events)
+			return events, nil
+		}
+		filter.Before = page[len(page)-1].ID
+	}
+}
+
+// load returns as many of the events as fit into one transaction, and the last id that it has dealt with. It leaves out
+// those that an operator has cancelled.
+func (r *inboxReader) load(ctx context.Context, ids []int64) (events []*waybill.Event, through int64, err error) {
+	through = ids[len(ids)-1]
+	if ids, err = r.waitingEvents(ctx, ids); len(ids) == 0 {
+		return nil, through, err
+	}
+	if events, err = r.store.Events(ctx, store.EventFilter{IDs: ids, Limit: -1, NoPayload: true}); err != nil {
+		return nil, 0, err
+	}
+	for n, size := 0, 0; n < len(events) && n < len(ids)-1; n++ {
+		one, _ := strconv.Atoi(events[n].Headers["size"])
+		if size += one; size >= inboxBytes {
+			ids, through = ids[:n+1], ids[n]
+		}
+	}
+	events, err = r.store.Events(ctx, store.EventFilter{IDs: ids, Limit: -1})
+	return events, through, err
+}
+
+// revive prepares a message of the line for storing.
+func (r *inboxReader) revive(event *waybill.Event) (m *inboxMessage, err error) {
+	if m, err = messageOf(event); err == nil {
+		collectAfter(len(m.Body))
+		err = r.convert(m)
+	}
+	switch {
+	case waybill.IsCancel(err):
+		m.isCancelled = true
+	case waybill.IsPermanent(err):
+		r.setAside(m, forOperator, err)
+	default:
+		return m, err
+	}
+	return m, nil
+}
+
+// fireInOrder returns how many of the events it has fired. Unless that is all of them, the next one has failed or may.
+func (r *inboxReader) fireInOrder(ctx context.Context, events []*waybill.Event) (done int, fault error) {
+	var messages []*inboxMessage
+	for _, event := range events {
+		m, err := r.revive(event)
+		if fault = err; fault != nil {
+			break
+		}
+		messages = append(messages, m)
+	}
+	for size := len(messages); size > 0; size /= 2 {
+		err := r.write(ctx, r.store, false, messages[:size]...)
+		if err == nil {
+			return size, fault
+		}
+		fault = err
+	}
+	return 0, fault
+}
+
+// giveUpIfDue hands the line's first message to the operators if it has had its time and holds up a good one.
+func (r *inboxReader) giveUpIfDue(ctx context.Context, event *waybill.Event, fault error) (hasGivenUp bool, err error) {
+	now, err := r.store.Now(ctx)
+	if err != nil || now.Sub(event.RecordedAt) < r.times.wait {
+		return false, err
+	}
+	r.reportStuck(event.ID, fault)
+	if isLocked(fault) {
+		return false, nil
+	}
+	if err := r.findGood(ctx, event.ID); err != nil || r.line.good <= event.ID {
+		return false, err
+	}
+	// The search has shown that the database works, so a failure now is the message's own.
+	if done, _ := r.fireInOrder(ctx, []*waybill.Event{event}); done == 1 {
+		return true, nil
+	}
+	m, _ := messageOf(event)
+	r.setAside(m, forOperator, fmt.Errorf("later messages have overtaken it: %w", fault))
+	if err := r.write(ctx, r.store, false, m); err != nil {
+		return false, err
+	}
+	r.log.ErrorContext(ctx, "the inbox has given up on a message, so that later ones can go on", m.logged(), "error", fault)
+	return true, nil
+}
+
+// findGood looks for a message after an event that could be fired. It tries each one only once.
+func (r *inboxReader) findGood(ctx context.Context, after int64) (err error) {
+	l := &r.line
+	l.checked = max(l.checked, after)
+	if l.good > after {
+		return r.probe(ctx)
+	}
+	if l.checked >= l.events[len(l.events)-1] && l.hasGrown {
+		all, err := r.waitingEvents(ctx, nil)
+		if err != nil {
+			return err
+		}
+		l.events, l.hasGrown = all, false
+	}
+	for ctx.Err() == nil {
+		next, _ := slices.BinarySearch(l.events, l.checked+1)
+		if next == len(l.events) {
+			break
+		}
+		events, through, err := r.load(ctx, l.events[next:min(len(l.events), next+inboxMessages)])
+		if err != nil {
+			return err
+		}
+		for _, event := range events {
+			if isGood, err := r.isGood(ctx, event); isGood || err != nil {
+				if isGood {
+					l.good = event.ID
+				}
+				return err
+			}
+			l.checked = event.ID
+		}
+		l.checked = through
+	}
+	return ctx.Err()
+}
+
+// isGood returns an error if the database can't tell.
+func (r *inboxReader) isGood(ctx context.Context, event *waybill.Event) (bool, error) {
+	m, err := r.revive(event)
+	if err != nil || m.isCancelled || m.shelf != "" {
+		return false, nil
+	}
+	switch err := r.rehearse(ctx, m, nil); {
+	case err == nil:
+		return !m.isCopy, nil
+	case isLocked(err):
+		return false, err
+	}
+	return false, r.probe(ctx)
+}
+
+func (r *inboxReader) removeFromLine(ctx context.Context, events []*waybill.Event) error {
+	if len(events) == 0 {
+		return nil
+	}
+	filter := store.Filter{Receiver: r.ownReceiver(), Limit: len(events)}
+	for _, event := range events {
+		filter.Events = append(filter.Events, event.ID)
+	}
+	_, _, err := r.store.Cancel(ctx, filter)
+	return err
+}

@@ -1,0 +1,205 @@
+//go:build system || soak
+
+package amqp_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	amqp091 "github.com/rabbitmq/amqp091-go"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/amqp"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/store"
+)
+
+const logStandby = "on standby"
+
+var inOrder = waybill.Options{Flow: &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(orderPlaced) string { return "all" })}}
+
+// orderedInbox lets later messages wait for that long.
+func (b *billing) orderedInbox(st store.Store, wait time.Duration, event func(amqp091.Delivery) (any, error)) *amqp.Inbox {
+	inbox := b.inbox(st, "orders", event)
+	inbox.SetTick(20 * time.Millisecond)
+	inbox.SetLimits(wait, time.Minute)
+	return inbox
+}
+
+func (b *billing) deliver(st store.Store) (stop func()) {
+	return b.start(func(ctx context.Context) error {
+		return bridge.Run(ctx, st, local.New(), bridge.Options{Logger: b.options.Logger})
+	})
+}
+
+func (b *billing) awaitCount(n int, rows string) {
+	b.Helper()
+	poll.Until(b, rows, func() bool { return b.db.Count(rows) == n })
+}
+
+const (
+	inLine      = "delivery WHERE receiver = 'inbox.orders'"
+	failedAside = "history WHERE receiver = 'inbox.orders' AND outcome = 'failed'"
+)
+
+func TestOnlyOneReplicaReadsForAnOrderedReceiver(t *testing.T) {
+	onEachBilling(t, func(b *billing) {
+		b.publish("orders", orderMessages(1, 1000)...)
+		var replicas []*amqp.Inbox
+		for range 4 {
+			replicas = append(replicas, b.orderedInbox(b.open(inOrder), time.Hour, toOrder))
+		}
+		for _, replica := range replicas {
+			b.start(replica.Run)
+		}
+		b.wantOrders(span(1, 1000)...)
+		b.awaitLog(3, logStandby)
+		b.log.Want(b, 1, logReading)
+	})
+}
+
+func TestInboxKeepsTheOrderOfAReceiverInAnotherProgram(t *testing.T) {
+	b := postgresBilling(t)
+	worker := b.deliver(b.open(inOrder))
+	b.awaitCount(1, `declaration WHERE value LIKE '%"ordered":true%'`)
+	worker()
+	for range 2 {
+		reg := waybill.NewRegistry("shop")
+		b.start(b.orderedInbox(b.db.Open(reg), time.Hour, toOrder).Run)
+	}
+	b.awaitLog(1, logStandby)
+	b.log.Want(t, 1, logReading)
+}
+
+func TestInboxWaitsForAnotherConsumerOfAnOrderedQueue(t *testing.T) {
+	b := postgresBilling(t)
+	_, err := b.channel.Consume("orders", "earlier release", false, false, false, false, nil)
+	wantNoError(t, err)
+	st := b.open(inOrder)
+	inbox := b.orderedInbox(st, time.Hour, toOrder)
+	inbox.SetForeign(0)
+	b.start(inbox.Run)
+	b.wantProblem("a consumer that isn't one of this service's inboxes", "")
+	wantNoError(t, check(t, st)) // or a rolling deploy would never stop the other one
+
+	wantNoError(t, b.channel.Cancel("earlier release", false))
+	b.publish("orders", orderMessages(1, 3)...)
+	b.wantOrders(1, 2, 3)
+}
+
+func TestAReplicaWithoutItsDatabaseGivesWay(t *testing.T) {
+	b := postgresBilling(t)
+	st, database := b.openBehindProxy(inOrder)
+	cutOff := b.orderedInbox(st, time.Hour, toOrder)
+	cutOff.SetGiveWay(0)
+	b.start(cutOff.Run)
+	b.awaitLog(1, logReading)
+	b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.awaitLog(1, logStandby)
+	database.Cut()
+	b.publish("orders", orderMessages(1, 500)...)
+	b.wantOrders(span(1, 500)...)
+}
+
+func TestLaterMessagesWaitInTheDatabaseForOneThatFails(t *testing.T) {
+	onEachBilling(t, func(b *billing) {
+		b.publish("orders", orderMessages(1, 300)...)
+		stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, func(message amqp091.Delivery) (any, error) {
+			if message.MessageId == "3" || message.MessageId == "200" {
+				return nil, errors.New("a bug")
+			}
+			return toOrder(message)
+		}).Run)
+		b.awaitCount(298, inLine)
+		b.wantSettled(stop)
+		b.wantOrders(1, 2)
+
+		b.publish("orders", orderMessages(301, 310)...)
+		b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+		b.wantOrders(span(1, 310)...)
+		b.awaitCount(0, inLine)
+	})
+}
+
+func TestAReleaseThatFailsForAllMessagesLosesNoPlace(t *testing.T) {
+	b := postgresBilling(t)
+	b.publish("orders", orderMessages(1, 250)...)
+	stop := b.start(b.orderedInbox(b.open(inOrder), 0, func(amqp091.Delivery) (any, error) { return nil, errors.New("a bug") }).Run)
+	b.awaitCount(250, inLine)
+	b.wantProblem("keeps failing at the message in event", "bridge show event")
+	stop()
+	b.start(b.orderedInbox(b.open(inOrder), 0, toOrder).Run)
+	b.wantOrders(span(1, 250)...)
+}
+
+func TestAnOvertakenMessageOnlyRunsIfItIsRetried(t *testing.T) {
+	onEachBilling(t, func(b *billing) {
+		var isFixed atomic.Bool
+		st := b.open(inOrder)
+		inbox := b.orderedInbox(st, 0, func(message amqp091.Delivery) (any, error) {
+			if !isFixed.Load() && (message.MessageId == "2" || message.MessageId == "4") {
+				return nil, errors.New("a bug")
+			}
+			return toOrder(message)
+		})
+		b.start(inbox.Run)
+		b.publish("orders", orderMessages(1, 2)...)
+		b.wantProblem("keeps failing", "")
+		b.publish("orders", orderMessages(3, 5)...)
+		b.wantOrders(1, 3, 5)
+
+		isFixed.Store(true)
+		b.deliver(st)
+		b.awaitCount(2, failedAside+" AND error LIKE '%overtaken it: a bug'")
+		b.wantOrders(1, 3, 5)
+		_, err := st.Retry(b.Context(), store.Filter{Receiver: "inbox.orders"})
+		wantNoError(b, err)
+		poll.Until(b, "the retries store both", func() bool { return len(b.events("order.placed")) == 5 })
+	})
+}
+
+func TestNothingWaitsForAPermanentErrorOrWithoutAnOrderedReceiver(t *testing.T) {
+	b := postgresBilling(t)
+	inbox := b.orderedInbox(b.open(inOrder), time.Hour, func(message amqp091.Delivery) (any, error) {
+		switch message.MessageId {
+		case "permanent":
+			return nil, waybill.Permanent(errors.New("it isn't an order"))
+		case "unordered":
+			return waybill.Event{Name: "page.viewed", Payload: []byte("{}")}, nil
+		}
+		return toOrder(message)
+	})
+	b.publish("orders", slices.Concat([]amqp091.Publishing{{MessageId: "permanent"}}, orderMessages(1, 2),
+		[]amqp091.Publishing{{MessageId: "junk"}, orderMessage("3", 3), {MessageId: "unordered"}})...)
+	b.start(inbox.Run)
+	b.awaitCount(1, "event WHERE name = 'page.viewed'")
+	b.wantOrders(1, 2)
+
+	junk, err := b.open().Events(t.Context(), store.EventFilter{CorrelationID: "junk"})
+	wantNoError(t, err)
+	_, _, err = b.open().Cancel(t.Context(), store.Filter{Events: []int64{junk[0].ID}})
+	wantNoError(t, err)
+	b.wantOrders(1, 2, 3)
+}
+
+func TestALineWithoutAnInboxEndsAsFailedDeliveries(t *testing.T) {
+	b := postgresBilling(t)
+	b.publish("orders", amqp091.Publishing{MessageId: "junk"}, orderMessage("1", 1))
+	st := b.open(inOrder)
+	stop := b.start(b.orderedInbox(st, time.Hour, toOrder).Run)
+	b.awaitCount(2, inLine)
+	stop()
+	_, err := st.Retry(t.Context(), store.Filter{Receiver: "inbox.orders", Status: waybill.Pending, Early: true}) // a day later
+	wantNoError(t, err)
+	b.deliver(st)
+	b.awaitCount(2, failedAside)
+	if n := len(b.events("order.placed")); n != 0 {
+		t.Errorf("workers have fired %d messages of the line", n)
+	}
+}

@@ -1,0 +1,87 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/inboxes"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/store"
+)
+
+const InboxStuck Kind = "inbox_stuck"
+
+var inboxStuckKind = definition{
+	Kind:      InboxStuck,
+	Meaning:   "No replica of a RabbitMQ Inbox can read its queue, or get past a message.",
+	Reporters: []reporter{stoppedInboxes, failingInboxes},
+	Remedy:    always("The messages are waiting in RabbitMQ. Remove the cause, and check that the problem clears:", command.WatchStatus),
+}
+
+// inboxPauses are those with which an Inbox has stopped itself. The state repeats a pause for each name of its receiver.
+func inboxPauses(s *read.State) (pauses []store.Pause) {
+	for _, pause := range s.Pauses {
+		isSame := func(other store.Pause) bool { return other.Since.Equal(pause.Since) && other.Reason == pause.Reason }
+		if strings.HasPrefix(pause.By, stored.PausedByInbox) && !slices.ContainsFunc(pauses, isSame) {
+			pauses = append(pauses, pause)
+		}
+	}
+	return pauses
+}
+
+func stoppedInboxes(s *read.State) (found []Finding) {
+	for _, pause := range inboxPauses(s) {
+		found = append(found, Finding{
+			Kind: InboxStuck, Receivers: []string{pause.Receiver}, Lane: pause.Lane, Since: pause.Since,
+			What:    "the inbox of queue " + strings.TrimPrefix(pause.Receiver, stored.InboxPrefix) + " has stopped at a message",
+			Details: []string{pause.Reason},
+			Remedy: Remedy{
+				Advice:  "That message and the later ones are still in RabbitMQ. Once you have dealt with it, let the inbox go on:",
+				Command: s.ResumeCommand(pause),
+			},
+		})
+	}
+	return found
+}
+
+// failingInboxes has at most one finding for all replicas of an Inbox.
+func failingInboxes(s *read.State) (found []Finding) {
+	for n, first := range s.Inboxes {
+		isReplica := func(other read.Inbox) bool { return other.Queue == first.Queue && other.Service == first.Service }
+		receiver := stored.InboxPrefix + first.Queue
+		isStopped := slices.ContainsFunc(inboxPauses(s), func(p store.Pause) bool {
+			return p.Receiver == receiver || p.Receiver == stored.OfService(receiver, first.Service)
+		})
+		if slices.IndexFunc(s.Inboxes, isReplica) < n || isStopped {
+			continue
+		}
+		replicas := read.Where(s.Inboxes, isReplica)
+		reading := read.Where(replicas, func(i read.Inbox) bool { return i.Activity == inboxes.Reading })
+		troubled := read.Where(replicas, func(i read.Inbox) bool { return i.Error != "" })
+		switch {
+		case len(reading) > 0 && reading[0].StuckEvent != 0:
+			event := reading[0].StuckEvent
+			found = append(found, Finding{
+				Kind: InboxStuck, Receivers: []string{receiver},
+				What:    fmt.Sprintf("the inbox of queue %s keeps failing at the message in event %d", first.Queue, event),
+				Details: []string{phrase.Brief(reading[0].StuckError)},
+				Remedy: Remedy{
+					Advice: "If you deploy a fix, the waiting messages go on in order. If this one is junk, you can cancel its " +
+						"event. Look at it first:",
+					Command: fmt.Sprintf("bridge show event %d", event),
+				},
+			})
+		case len(reading) == 0 && len(troubled) > 0:
+			found = append(found, Finding{
+				Kind: InboxStuck, Receivers: []string{receiver}, Since: troubled[0].Since,
+				What:    "the inbox of queue " + first.Queue + " isn't storing messages",
+				Details: []string{strings.Join(strings.Fields(troubled[0].Error), " ")}, // Brief would cut off the cause
+			})
+		}
+	}
+	return found
+}
