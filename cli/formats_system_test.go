@@ -96,7 +96,7 @@ func (b *testBundle) readAllPages() {
 	events, err := st.Events(ctx, store.EventFilter{Limit: 1})
 	b.noError(err)
 	st.(stores.Store).SetClockOffset(time.Until(events[0].RecordedAt) + 3*time.Minute)
-	dashboard, err := web.New(web.Config{Store: st, Who: web.Anyone, Logger: quiet})
+	dashboard, err := web.New(web.Config{Store: st, Who: owner, Logger: quiet})
 	b.noError(err)
 
 	description, err := os.ReadFile("../web/openapi.yaml")

@@ -31,7 +31,7 @@ func TestDashboardOffersNoReplayOfASuppressedEvent(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		st, event := db.Open(waybill.NewRegistry("shop")), waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
-		site, err := web.New(web.Config{Store: st, Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
+		site, err := web.New(web.Config{Store: st, Who: owner, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

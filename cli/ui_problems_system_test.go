@@ -110,7 +110,7 @@ func onlyShows(button browser.Link) bool {
 }
 
 func (v *visit) newDashboard() {
-	dashboard, err := web.New(web.Config{Store: v.shop.Operator, Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
+	dashboard, err := web.New(web.Config{Store: v.shop.Operator, Who: owner, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		v.Fatal(err)
 	}

@@ -76,3 +76,32 @@ func TestDashboardGetsItsLabelAndTraceURL(t *testing.T) {
 	}
 	b.fails(2, []string{"doesn't contain {trace_id}"}, "ui", "--listen", "127.0.0.1:0", "--trace-url", "https://traces.example")
 }
+
+func TestDashboardWithoutUsersNeedsItsLink(t *testing.T) {
+	t.Parallel()
+	b := setup(t, oneReceiver)
+	address := regexp.MustCompile(`(http://[^/\s]+)(\S*)`)
+	start := func() (host, secret string) {
+		stderr, _ := b.start("ui", "--listen", "127.0.0.1:0")
+		poll.Until(t, "the address", func() bool { return address.MatchString(stderr.String()) })
+		found := address.FindStringSubmatch(stderr.String())
+		return found[1], found[2]
+	}
+	host, secret := start()
+	_, otherSecret := start()
+	for path, want := range map[string]int{
+		secret: http.StatusOK, secret + "/api/deliveries": http.StatusOK, secret + "/static/style.css": http.StatusOK,
+		"/": http.StatusForbidden, "/api/deliveries": http.StatusForbidden, secret + "x/": http.StatusForbidden,
+		otherSecret + "/api/deliveries": http.StatusForbidden,
+	} {
+		request, _ := http.NewRequest("GET", host+path, nil)
+		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if response.StatusCode != want || len(secret) < 20 {
+			t.Errorf("%q gets %s, want %d", path, response.Status, want)
+		}
+	}
+}

@@ -299,7 +299,7 @@ func TestPagesAreAccessible(t *testing.T) {
 			continue
 		}
 		logger, _ := logtest.New()
-		dashboard, err := New(Config{Store: c.store, Who: Anyone, Logger: logger, Label: "production", TraceURL: "https://traces.example/{trace_id}"})
+		dashboard, err := New(Config{Store: c.store, Who: anyone, Logger: logger, Label: "production", TraceURL: "https://traces.example/{trace_id}"})
 		if err != nil {
 			t.Fatal(err)
 		}

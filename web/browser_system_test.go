@@ -16,7 +16,7 @@ import (
 // open opens the overview in a browser.
 func (b *testBundle) open(options browser.Options) *browser.Page {
 	b.t.Helper()
-	b.config.Who = Anyone
+	b.config.Who = anyone
 	dashboard, err := New(b.config)
 	if err != nil {
 		b.t.Fatal(err)

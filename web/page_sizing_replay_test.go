@@ -76,7 +76,7 @@ func sizedLane(t *testing.T, name string) *sizingBundle {
 	reg.Add(receiver)
 	b := &sizingBundle{t: t, store: sqlitetest.Memory(t, reg)}
 	var err error
-	if b.handler, err = New(Config{Store: b.store, Who: Anyone}); err != nil {
+	if b.handler, err = New(Config{Store: b.store, Who: anyone}); err != nil {
 		t.Fatal(err)
 	}
 	var running sync.WaitGroup

@@ -52,7 +52,7 @@ func setupSizing(t *testing.T) *sizingBundle {
 	b := &sizingBundle{t: t, path: filepath.Join(t.TempDir(), "waybill.db")}
 	b.store = sqlitetest.File(t, b.path, reg)
 	var err error
-	if b.handler, err = New(Config{Store: b.store, Who: Anyone, Logger: logger}); err != nil {
+	if b.handler, err = New(Config{Store: b.store, Who: anyone, Logger: logger}); err != nil {
 		t.Fatal(err)
 	}
 	return b
@@ -151,7 +151,7 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry("shop")), Who: Anyone}); err != nil {
+				if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry("shop")), Who: anyone}); err != nil {
 					t.Fatal(err)
 				}
 				ctx, stop := context.WithCancel(t.Context())
@@ -185,7 +185,7 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 		b := &sizingBundle{t: t, path: filepath.Join(t.TempDir(), "waybill.db")}
 		b.store = sqlitetest.File(t, b.path, reg)
 		var err error
-		if b.handler, err = New(Config{Store: b.store, Who: Anyone}); err != nil {
+		if b.handler, err = New(Config{Store: b.store, Who: anyone}); err != nil {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
@@ -254,7 +254,7 @@ func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
 				}})
 				b := &sizingBundle{t: t, store: sqlitetest.File(t, filepath.Join(t.TempDir(), "waybill.db"), reg)}
 				var err error
-				if b.handler, err = New(Config{Store: b.store, Who: Anyone}); err != nil {
+				if b.handler, err = New(Config{Store: b.store, Who: anyone}); err != nil {
 					t.Fatal(err)
 				}
 				ctx, stop := context.WithCancel(t.Context())
@@ -302,7 +302,7 @@ func TestSizingKnowsThatLanesShareTheirSlots(t *testing.T) {
 		}
 		b := &sizingBundle{t: t, store: sqlitetest.Memory(t, reg)}
 		var err error
-		if b.handler, err = New(Config{Store: b.store, Who: Anyone}); err != nil {
+		if b.handler, err = New(Config{Store: b.store, Who: anyone}); err != nil {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
@@ -524,7 +524,7 @@ func TestSizingCountsOnceForAllLanes(t *testing.T) {
 			}
 		}
 		var err error
-		if b.handler, err = New(Config{Store: countingStore{b.store, &counted}, Who: Anyone}); err != nil {
+		if b.handler, err = New(Config{Store: countingStore{b.store, &counted}, Who: anyone}); err != nil {
 			t.Fatal(err)
 		}
 		if b.has("/api/sizing", `"lane":"crm"`, `"lane":"mail"`, `"lane":"search"`); counted != 1 {
@@ -596,7 +596,7 @@ func TestSizingOfOtherPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 		var err error
-		if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry("shop")), Who: Anyone}); err != nil {
+		if b.handler, err = New(Config{Store: sqlitetest.File(t, b.path, waybill.NewRegistry("shop")), Who: anyone}); err != nil {
 			t.Fatal(err)
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "10 min")

@@ -30,7 +30,7 @@ func BenchmarkPages(b *testing.B) {
 				b.Run(page, func(b *testing.B) {
 					began := cpuTime()
 					for b.Loop() {
-						dashboard, _ := New(Config{Store: st, Who: Anyone})
+						dashboard, _ := New(Config{Store: st, Who: anyone})
 						got := httptest.NewRecorder()
 						dashboard.ServeHTTP(got, httptest.NewRequest("GET", "http://localhost/"+page, nil))
 						if body := got.Body.String(); got.Code != 200 || strings.HasPrefix(page, "receiver?") != strings.Contains(body, "Based on") {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"regexp"
 	"strings"
@@ -18,24 +17,6 @@ import (
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/textfile"
 )
-
-// Anyone is Config.Who for a dashboard on loopback. Everyone on this machine is an administrator.
-//
-// It refuses requests to names other than localhost. A hostile site could give its own name the
-// address of this machine, and its pages could then use the dashboard.
-func Anyone(r *http.Request) (User, bool) {
-	if r.Header.Get("X-Forwarded-For") != "" || r.Header.Get("Forwarded") != "" {
-		return User{}, false // a proxy lets others in
-	}
-	host := r.Host
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	if ip := net.ParseIP(strings.Trim(host, "[]")); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return User{}, false
-	}
-	return User{Name: "local user", Role: Administer, Payloads: true}, true
-}
 
 // FromHeader returns Config.Who for a dashboard behind a proxy that logs users in. The header has
 // the user's name. Nothing else may reach the dashboard, because anyone could send the header.

@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -158,20 +159,13 @@ func TestFromFileNamesTheWrongLine(t *testing.T) {
 	}
 }
 
-// A hostile page can give its name the address of this machine. The browser then sends requests
-// to the dashboard, but with the name of that page.
-func TestAnyoneOnThisMachine(t *testing.T) {
+// anyone is Config.Who without a login.
+func anyone(*http.Request) (User, bool) {
+	return User{Name: "local user", Role: Administer, Payloads: true}, true
+}
+
+func TestFromHeaderNeedsTheHeader(t *testing.T) {
 	t.Parallel()
-	for host, want := range map[string]bool{
-		"localhost:8080": true, "127.0.0.1:8080": true, "[::1]:8080": true, "localhost": true,
-		"evil.example:8080": false, "evil.example": false, "localhost.evil.example:8080": false, "": false,
-	} {
-		r := httptest.NewRequest("GET", "/", nil)
-		r.Host = host
-		if _, known := Anyone(r); known != want {
-			t.Errorf("a request to %q is accepted: %t, want %t", host, known, want)
-		}
-	}
 	if _, known := FromHeader("X-User", Operate, false)(httptest.NewRequest("GET", "/", nil)); known {
 		t.Error("a request without the header is accepted")
 	}

@@ -213,7 +213,7 @@ func measureScale(b *testing.B, url string) {
 
 // getUncached asks a new dashboard, because an older one would answer from its memory.
 func getUncached(s *Store, path string) error {
-	dashboard, err := web.New(web.Config{Store: s, Who: web.Anyone})
+	dashboard, err := web.New(web.Config{Store: s, Who: func(*http.Request) (web.User, bool) { return web.User{Role: web.Administer, Payloads: true}, true }})
 	if err != nil {
 		return err
 	}
