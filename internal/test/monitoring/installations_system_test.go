@@ -13,7 +13,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 )
 
-// Several installations can share one Prometheus. Each is one job.
+// Several installations can share one Prometheus. Each is one job, or one namespace in a job.
 
 // as returns the recording with a job in all series.
 func (r recording) as(job string) recording {
@@ -78,11 +78,23 @@ func TestAlertsNameTheirInstallation(t *testing.T) {
 	// This covers the alerts that these incidents do not cause.
 	for _, rule := range readAlerts(t) {
 		for _, aggregation := range regexp.MustCompile(`\b(sum|max|count|group)\b[^)]*`).FindAllString(rule.Expr, -1) {
-			if !strings.Contains(aggregation, " by (job") {
+			if !strings.Contains(aggregation, " by (job, cluster, namespace") {
 				t.Errorf("%s mixes installations in %s)", rule.Alert, aggregation)
 			}
 		}
 	}
+}
+
+func TestAHealthyStagingDoesNotHideADeadProductionInItsJob(t *testing.T) {
+	t.Parallel()
+	promtool(t, promTest{Name: "one job", Interval: "1m", Series: []promSeries{
+		{`waybill_database_up{job="pods",namespace="staging"}`, "1x30"},
+		{`waybill_processes{job="pods",namespace="staging"}`, "1x30"},
+		{`waybill_database_up{job="pods",namespace="production"}`, "1"},
+	}, Queries: []promQuery{{
+		Expr: `count by (alertname, namespace) (ALERTS{alertstate="firing"})`, At: "20m",
+		Samples: []promSample{{`{alertname="WaybillNoMetrics", namespace="production"}`, 1}},
+	}}})
 }
 
 // An idle installation needs no slots alongside a busy one, and its panels show nothing of the other.
