@@ -248,7 +248,7 @@ func TestSpellingsInAPIAndDashboard(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		handler, err := web.New(web.Config{Store: b.openSQLite(waybill.NewRegistry("shop")), Who: web.Anyone, Logger: slog.New(slog.DiscardHandler)})
+		handler, err := web.New(web.Config{Store: b.openSQLite(waybill.NewRegistry("shop")), Who: owner, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -355,9 +355,10 @@ func TestEmptyValues(t *testing.T) {
 			"resume mail --receiver=":              "--receiver",
 			"relay --once --worker-id=":            "", // overrides its variable
 		} {
-			got := b.succeeds(append(strings.Fields(line), "--backend", "local:")...).err
-			if strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
-				t.Errorf("%s: log %q, want a warning of %q", line, got, want)
+			if args := append(strings.Fields(line), "--backend", "local:"); want == "" {
+				b.succeeds(args...)
+			} else {
+				b.fails(2, []string{want + " is empty"}, args...)
 			}
 		}
 	})

@@ -14,7 +14,8 @@ import (
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
-// This file warns of settings without an effect.
+// This file finds settings without an effect. It refuses those that would make a command do something else than was asked,
+// and warns of the harmless ones, because processes of several kinds share their settings.
 
 // noEffect logs each warning once.
 func (a *app) noEffect(setting, reason string) {
@@ -40,37 +41,50 @@ func (a *app) unusedIf(condition bool, cmd *cobra.Command, reason string, flags 
 	}
 }
 
-// warnOfRepeats finds a flag with several values, as in --file a --file b, because only the last one
-// is used. It leaves out the flags of all commands, which scripts set first and then override.
-func (a *app) warnOfRepeats(cmd *cobra.Command) {
+// checkRepeats refuses a flag with several values, as in --file a --file b, because only the last one
+// would be used. It leaves out the flags of all commands, which scripts set first and then override.
+func (a *app) checkRepeats(cmd *cobra.Command) error {
 	if cmd.Annotations[ofApplication] != "" {
-		return
+		return nil
 	}
 	values := map[string]string{}
 	again := pflag.NewFlagSet("", pflag.ContinueOnError)
 	again.AddFlagSet(cmd.Flags())
+	var refusal error
 	_ = again.ParseAll(a.args, func(flag *pflag.Flag, value string) error { // cobra has parsed them without an error
 		earlier, repeated := values[flag.Name]
 		global := a.root.PersistentFlags().Lookup(flag.Name) != nil
 		if repeated && earlier != value && !global && !strings.Contains(flag.Usage, "repeat") {
-			a.noEffect("--"+flag.Name, "the flag has several values, and only the last one is used")
+			refusal = usagef("--%s has several values: use the flag once, and repeat the command for the others", flag.Name)
 		}
 		values[flag.Name] = value
 		return nil
 	})
+	return refusal
 }
 
-// warnOfEmptyValues finds a flag such as --dedupe-key "$ID" with an unset variable of the shell. It leaves
+// checkEmptyValues refuses a flag such as --dedupe-key "$ID" with an unset variable of the shell. It leaves
 // out flags with a default or an environment variable, because an empty value overrides those.
-func (a *app) warnOfEmptyValues(cmd *cobra.Command) {
+func checkEmptyValues(cmd *cobra.Command) (refusal error) {
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		overrides := flag.DefValue != "" || flag.Annotations[variables] != nil
+		overrides := flag.DefValue != "" || flag.Annotations[variables] != nil || cmd.Root().PersistentFlags().Lookup(flag.Name) != nil
 		empty := flag.Changed && flag.Value.Type() == "string" && flag.Value.String() == ""
-		refused := flag.Name == "payload"
-		if empty && !overrides && !refused && cmd.Annotations[ofApplication] == "" {
-			a.noEffect("--"+flag.Name, "the value is empty: give a value, or remove the flag")
+		isExempt := flag.Name == "payload" || flag.Name == "reason" // the first has its own error, and the second only informs
+		if empty && !overrides && !isExempt && cmd.Annotations[ofApplication] == "" {
+			refusal = usagef("--%s is empty: give a value, or remove the flag", flag.Name)
 		}
 	})
+	return refusal
+}
+
+// checkDryRun refuses a variable that looks as if it prevented changes.
+func checkDryRun(cmd *cobra.Command) error {
+	const variable = variablePrefix + "DRY_RUN"
+	flag := cmd.Flags().Lookup("dry-run")
+	if flag == nil || flag.Changed || os.Getenv(variable) == "" || cmd.Annotations[ofApplication] != "" {
+		return nil
+	}
+	return usagef("there is no variable %s: unset it, or add --dry-run", variable)
 }
 
 func (a *app) warnOfURL(url string) {

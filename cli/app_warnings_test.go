@@ -22,10 +22,22 @@ func TestRepeatedFlags(t *testing.T) {
 			"list --log-format json --log-format text":     "",
 			"fire x --payload 1 --header a=1 --header b=2": "",
 		} {
-			if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) {
-				t.Errorf("%s: log %q, want a warning of %q", line, got, want)
+			if want == "" {
+				b.succeeds(strings.Fields(line)...)
+			} else {
+				b.fails(2, []string{want + " has several values"}, strings.Fields(line)...)
 			}
 		}
+	})
+}
+
+func TestThereIsNoVariableForADryRun(t *testing.T) {
+	t.Setenv("WAYBILL_DRY_RUN", "1")
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		b.fails(2, []string{"add --dry-run"}, "cancel", "--all")
+		b.succeeds("cancel", "--all", "--dry-run")
+		b.succeeds("list")
 	})
 }
 
@@ -33,7 +45,7 @@ func TestVariablesWithoutEffect(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"relay WAYBILL_SLOST": "did you mean WAYBILL_SLOTS?", "relay waybill_slots": "WAYBILL_SLOTS", "relay WAYBILL_LANES": "WAYBILL_LANE?",
-		"relay WAYBILL_DATABASE_URL": "WAYBILL_STORE", "relay WAYBILL_ALL_LANES": "use --all-lanes", "run WAYBILL_LANE": "relay and worker",
+		"relay WAYBILL_DATABASE_URL": "WAYBILL_STORE", "relay WAYBILL_ALL_LANES": "use --all-lanes", "run WAYBILL_MAX_WAIT": "relay and worker",
 		"relay WAYBILL_LANE": "", "worker WAYBILL_KEEP": "", "run WAYBILL_STORE": "", "run WAYBILL_PORT": "", "run WAYBILL_UI_PORT": "", "run WAYBILL_TOKEN": "",
 	} {
 		name, variable, _ := strings.Cut(line, " ")

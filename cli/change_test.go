@@ -31,8 +31,10 @@ func TestMinutesThatCanBeMonths(t *testing.T) {
 		b := setup(t, oneReceiver)
 		for text, want := range map[string]bool{"6m": true, "6 m": true, "6min": false, "1h6m": false} {
 			for _, args := range [][]string{{"relay", "--once", "--all-lanes", "--keep", text}, {"prune", "--older-than", text}} {
-				if got := b.succeeds(args...).err; strings.Contains(got, "180d") != want {
-					t.Errorf("%v logs %q, want a warning: %t", args, got, want)
+				if want {
+					b.fails(2, []string{"180d"}, args...)
+				} else {
+					b.succeeds(args...)
 				}
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,7 +85,11 @@ func TestWarnings(t *testing.T) {
 		var log strings.Builder
 		err := declare.LoadWith(waybill.NewRegistry("shop"), path, declare.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		got := log.String()
-		if err != nil || strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) || strings.Contains(strings.ToLower(got), "t0ps3cret") {
+		if err != nil {
+			got += err.Error() + "\n"
+		}
+		isHarmless := slices.Contains([]string{"", "write ${NAME}", "inserted only in", "has no queue"}, want)
+		if (err == nil) != isHarmless || strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) || strings.Contains(strings.ToLower(got), "t0ps3cret") {
 			t.Errorf("%s: error %v, log %q; want %q", fields, err, got, want)
 		}
 	}

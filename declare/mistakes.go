@@ -14,7 +14,8 @@ import (
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
-// This file finds values that are valid, but probably mean something else than intended.
+// This file finds values that are valid YAML, but mean something else than intended. It only warns of text that looks like a
+// variable, because a password or a template can look like that too.
 
 const (
 	takenLiterally = "a value is used as it is written"
@@ -34,11 +35,11 @@ var otherReference = regexp.MustCompile(`\$(?:env:|\()?([A-Za-z_]\w*)|%([A-Za-z_
 // likelyReference leaves out $filter of OData, and most dollar signs in passwords.
 var likelyReference = regexp.MustCompile(`(^|\W)(\$(env:|\()?|\{\{[ .]*)[A-Z][A-Z0-9_]+\b|%[A-Z_]{3,}%`)
 
-// warnOfOtherReferences names only a variable that is set, because other text can be a part of a secret.
-func (s *section) warnOfOtherReferences(name, text string) {
+// checkOtherReferences names only a variable that is set, because other text can be a part of a secret.
+func (s *section) checkOtherReferences(name, text string) {
 	for _, found := range otherReference.FindAllStringSubmatch(text, -1) {
 		if variable := cmp.Or(found[1:]...); len(variable) > 1 && os.Getenv(variable) != "" {
-			s.warn(takenLiterally, name, "write ${"+variable+"} to insert the environment variable")
+			s.fail(name, "write ${%s} to insert the environment variable; if you mean the text itself, put it into a variable", variable)
 			return
 		}
 	}
@@ -66,14 +67,15 @@ func (s *section) warnOfArguments(command []string) {
 // otherPattern matches lists, regular expressions and the wildcards of brokers and of SQL.
 var otherPattern = regexp.MustCompile(`[,|?^%]|(^|[./])[#>+]($|[./])|\\\.|\[.+\]`)
 
-func (s *section) warnOfEvent(event string) {
+func (s *section) checkEventPattern(event string) {
 	if otherPattern.MatchString(event) {
-		s.warn(takenLiterally, "event", "write one name, a list as in [a, b], or a pattern with * as in order.*")
+		s.fail("event", "write one name, a list as in [a, b], or a pattern with * as in order.*; "+
+			"a * also stands for a character such as , or | in a name")
 	}
 }
 
-// warnOfSharedRate finds a rate or a boolean where the name belongs.
-func (s *section) warnOfSharedRate() {
+// checkSharedRate finds a rate or a boolean where the name belongs.
+func (s *section) checkSharedRate() {
 	field, ok := s.fields["shared_rate"]
 	if !ok {
 		return
@@ -82,42 +84,32 @@ func (s *section) warnOfSharedRate() {
 	_, err := parse.Rate(name)
 	isRate := err == nil && (field.value.Style == 0 || strings.Contains(name, "/")) // a number in quotes is a name
 	if isRate || slices.Contains([]string{"true", "false", "yes", "no", "on", "off"}, name) {
-		s.warn(takenLiterally, "shared_rate", "this is only a name, and all receivers with that name share one rate: "+
+		s.fail("shared_rate", "this is only a name, and all receivers with that name share one rate: "+
 			"write shared_rate: crm, and put the rate into limit")
 	}
 }
 
-// warnOfMinutes is for a time after which data is deleted.
-func (s *section) warnOfMinutes(name string) {
-	if field, ok := s.fields[name]; ok {
-		if months := parse.AsMonths(field.value.Value); months != "" {
-			s.warn("m means minutes, not months: older events are deleted", name,
-				"write "+months+" for months, or min for minutes")
-		}
-	}
-}
-
-func (s *section) warnOfSyntax(name string, node *yaml.Node) {
+func (s *section) checkSyntax(name string, node *yaml.Node) {
 	if node.Style == 0 && strings.IndexAny(node.Value, "“„‘") == 0 {
-		s.warn(takenLiterally, name, "typographic quotes are part of the value: write plain ones")
+		s.fail(name, "typographic quotes are part of the value: write plain ones")
 	}
 	if tag := node.ShortTag(); node.Style&yaml.TaggedStyle != 0 && (tag == "!!binary" || !strings.HasPrefix(tag, "!!")) {
-		s.warn(noEffect, name, "YAML drops a word that begins with !: "+
+		s.fail(name, "YAML drops a word that begins with !: "+
 			"put the value into quotes, or write ${NAME} for a variable")
 	}
 }
 
-func (s *section) warnOfURL(config httpreceiver.Config) {
+func (s *section) checkURL(config httpreceiver.Config) {
 	u, err := url.Parse(config.URL)
 	if err != nil {
 		return
 	}
 	if u.Fragment != "" {
-		s.warn(noEffect, "url", "the text after # is not sent: write # as %23")
+		s.fail("url", "the text after # is not sent: remove it, or write # as %%23")
 	}
 	for name, value := range config.Headers {
 		if u.User != nil && value != "" && strings.EqualFold(name, "Authorization") {
-			s.warn(noEffect, "url", "the header Authorization replaces the user and password of the URL: remove one")
+			s.fail("url", "the header Authorization replaces the user and password of the URL: remove one")
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (f *file) section(node *yaml.Node, path string) *section {
 		}
 		s.fields[name.Value] = field{line: name.Line, value: resolve(node.Content[i+1])}
 		s.names = append(s.names, name.Value)
-		s.warnOfSyntax(name.Value, s.fields[name.Value].value)
+		s.checkSyntax(name.Value, s.fields[name.Value].value)
 	}
 	s.merge()
 	return s
@@ -273,7 +273,7 @@ func (s *section) list(name string) []string {
 		if item.Kind != yaml.ScalarNode || isNull(item) {
 			s.fail(name, "item %d is not a single value", i+1)
 		}
-		s.warnOfSyntax(name, item)
+		s.checkSyntax(name, item)
 		list[i] = item.Value
 	}
 	return list

@@ -106,10 +106,10 @@ func TestPruneNamesMinutesThatCanBeMonths(t *testing.T) {
 		b.fire(3, waybill.Event{Name: "unheard", Payload: []byte("{}")})
 		time.Sleep(time.Hour)
 		if got := b.get("ada", "prune?keep=6min").body; strings.Contains(got, " 180d") {
-			t.Errorf("6min has a warning: %s", got)
+			t.Errorf("6min is refused: %s", got)
 		}
-		b.shows(b.get("ada", "prune?keep=6m"), 200, "3 events would be deleted; 6m means minutes: write 180d for months")
-		b.shows(b.post("ada", "api/prune", "older_than=6m&reason=x"), 200, "3 events are deleted; 6m means minutes: write 180d for months")
+		b.shows(b.get("ada", "prune?keep=6m"), 400, "180d for months")
+		b.shows(b.post("ada", "api/prune", "older_than=6m&reason=x"), 400, "180d for months")
 	})
 }
 

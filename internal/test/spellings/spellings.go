@@ -17,7 +17,7 @@ var Durations = Kind[time.Duration]{
 		"90s": 90 * time.Second, "1h30m": 90 * time.Minute, "1.5h": 90 * time.Minute, "10min": 10 * time.Minute, "2H": 2 * time.Hour,
 		"3d": 3 * day, "1d12h": 36 * time.Hour, "1.5d": 36 * time.Hour, "1d-1h30m": 1350 * time.Minute, "2w": 14 * day,
 		"2000 ms": 2 * time.Second, "68 s": 68 * time.Second, "10 min": 10 * time.Minute, "3 days": 3 * day, "900s (15m)": 15 * time.Minute,
-		"1 hour and 5 Minutes": 65 * time.Minute, " 5m\r\n": 5 * time.Minute, "5\u00a0min": 5 * time.Minute,
+		"1 hour and 5 Minutes": 65 * time.Minute, " 5s\r\n": 5 * time.Second, "5\u00a0min": 5 * time.Minute,
 		"1 day 02:00:00": 26 * time.Hour, "1 day, 2:00:00": 26 * time.Hour, "1.02:00:00": 26 * time.Hour,
 		"PT5M": 5 * time.Minute, "P1DT2H": 26 * time.Hour,
 	},

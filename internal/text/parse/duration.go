@@ -117,13 +117,13 @@ func PositiveDuration(text string) (time.Duration, error) {
 
 var onlyM = regexp.MustCompile(`^\+?[\d.]+ ?m$`)
 
-// AsMonths returns 180d for a duration such as 6m, which can be meant as months. Otherwise it returns "".
-func AsMonths(text string) string {
+// Retention is PositiveDuration for a time after which data is deleted. It refuses 6m, which can be meant as months.
+func Retention(text string) (time.Duration, error) {
 	d, err := PositiveDuration(text)
-	if err != nil || !onlyM.MatchString(words(text)) {
-		return ""
+	if err == nil && onlyM.MatchString(words(text)) {
+		return 0, fmt.Errorf("m could mean minutes or months: write min for minutes, or %.0fd for months", 30*d.Minutes())
 	}
-	return fmt.Sprintf("%.0fd", 30*d.Minutes())
+	return d, err
 }
 
 // Seconds is Duration for a field with a fixed unit: a number alone is seconds.
