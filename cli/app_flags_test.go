@@ -377,6 +377,15 @@ func TestNameOfTheReceiversFileArrivesAsTyped(t *testing.T) {
 	})
 }
 
+func TestDismissingEveryFailureNeedsAll(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 2)
+		b.fails(2, []string{"add --all"}, "cancel", "--status", "failed")
+		b.prints("cancelled: 2", "cancel", "--status", "failed", "--all")
+	})
+}
+
 func TestRunPolls(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -23,7 +23,7 @@ ordering, or rows inserted with SQL that didn't match any receiver.
 
 Dismissing doesn't deliver anything, and events that are missed later will be reported again.
 To deliver the missed events, use "bridge replay". To dismiss failed deliveries, use
-"bridge cancel --status failed".`,
+"bridge cancel --status failed --all".`,
 		Example: `  bridge dismiss missed --receiver audit.log --reason 'these were test orders'
   bridge dismiss unordered --dry-run
   bridge dismiss unmatched --event-name page.viewed --always`,
