@@ -13,6 +13,9 @@ const (
 	intakeSlack = 1 << 20
 	// smallRead is larger than a heartbeat, with or without TLS.
 	smallRead = 256
+	// After slowDown, the library has time to pass on one message before it parses the next, because a piece is shorter than
+	// any message. That takes about 2 seconds for slowBytes.
+	slowPiece, slowBytes = 32, 64 << 10
 )
 
 // intake decides when the client library gets what a socket has read. The zero value holds nothing back.
@@ -27,6 +30,7 @@ type intake struct {
 	largest   int // of one body; 0 is no limit
 	arriving  int // bytes since the last complete message
 	waiting   int // in the bodies of complete messages
+	slowFor   int // bytes that the library gets in small pieces
 	isPaused  bool
 	isReading bool // the library is waiting for the socket, so it has parsed all that it has got
 	isUnread  bool // nobody takes messages any more
@@ -46,7 +50,7 @@ func (in *intake) change(f func()) {
 }
 
 func (in *intake) limit(largest int) { in.change(func() { in.largest = largest }) }
-func (in *intake) beginRead()        { in.change(func() { in.isReading = true }) }
+func (in *intake) slowDown()         { in.change(func() { in.slowFor = slowBytes }) }
 func (in *intake) arrived(size int) {
 	in.change(func() { in.arriving, in.waiting = 0, in.waiting+size })
 }
@@ -54,6 +58,23 @@ func (in *intake) settled(size int) { in.change(func() { in.waiting -= size }) }
 func (in *intake) resume()          { in.change(func() { in.isPaused = false }) }
 func (in *intake) abandon()         { in.change(func() { in.isUnread = true }) }
 func (in *intake) close()           { in.change(func() { in.isClosed = true }) }
+
+// beginRead returns how many of size bytes to read.
+func (in *intake) beginRead(size int) int {
+	in.lock()
+	in.isReading = true
+	isSlow := in.slowFor > 0
+	if isSlow {
+		in.slowFor -= slowPiece
+	}
+	in.changed.Broadcast()
+	in.mu.Unlock()
+	if !isSlow {
+		return size
+	}
+	time.Sleep(time.Millisecond)
+	return min(size, slowPiece)
+}
 
 // endRead returns when the library may have that many more bytes, and how long that took.
 func (in *intake) endRead(size int) (waited time.Duration) {
@@ -72,6 +93,13 @@ func (in *intake) endRead(size int) (waited time.Duration) {
 }
 
 func (in *intake) isTooMuch() bool { return in.largest > 0 && in.arriving > in.largest+intakeSlack }
+
+// isSlow reports whether slowDown still applies.
+func (in *intake) isSlow() bool {
+	in.lock()
+	defer in.mu.Unlock()
+	return in.slowFor > 0
+}
 
 // isOverfull reports whether the library is being kept from the rest of a message, because it is too large.
 func (in *intake) isOverfull() bool {

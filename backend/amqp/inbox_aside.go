@@ -3,6 +3,7 @@ package amqp
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -57,16 +58,28 @@ func (i *Inbox) setAside(m *inboxMessage, where shelf, fault error) {
 	for name, text := range m.texts() {
 		properties[name] = *text
 	}
-	fields, _ := encodeField(properties)
-	encoded, _ := json.Marshal(fields)
 	event := waybill.Event{Name: i.asideName(), Headers: m.eventHeaders(), CorrelationID: m.correlationID()}
 	event.Payload, event.Headers["body"] = encodeBody(m.Body)
-	event.Headers["properties"], event.Headers["dedupe_key"] = string(encoded), m.key
+	event.Headers["properties"], event.Headers["dedupe_key"] = string(encodeProperties(properties)), m.key
 	event.Headers["shelf"], event.Headers["size"] = string(where), strconv.Itoa(len(m.Body))
 	if fault != nil && where != forRetries {
 		event.Headers["error"] = stored.CleanText(fault.Error())
 	}
-	m.envelope, m.shelf, m.fault = waybill.Envelope{Event: event, DedupeKey: m.key + ":aside"}, where, fault
+	// The team's function may tell messages apart by any property, so a copy has to agree in all that RabbitMQ doesn't change.
+	delete(table, "x-delivery-count")
+	delete(table, "x-acquired-count")
+	if len(table) == 0 {
+		delete(properties, "headers")
+	}
+	key := fmt.Sprintf("%s:aside:%.8x", m.key, sha256.Sum256(encodeProperties(properties)))
+	m.envelope, m.shelf, m.fault = waybill.Envelope{Event: event, DedupeKey: key}, where, fault
+}
+
+// encodeProperties can't fail, because setAside has left out what would.
+func encodeProperties(properties amqp.Table) []byte {
+	fields, _ := encodeField(properties)
+	encoded, _ := json.Marshal(fields)
+	return encoded
 }
 
 func encodeBody(body []byte) (payload json.RawMessage, encoding string) {
@@ -97,7 +110,7 @@ func messageOf(event *waybill.Event) (*inboxMessage, error) {
 	return m, nil
 }
 
-var errLeftInLine = errors.New("no inbox has passed it on within a day")
+var errLeftInLine = errors.New("it has lost its place in the order, because it was retried early, or no inbox passed it on for a day")
 
 // retry is the receiver of the messages that are set aside.
 func (i *Inbox) retry(ctx context.Context, d *waybill.Delivery) error {

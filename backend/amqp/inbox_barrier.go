@@ -11,27 +11,32 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
 )
 
 // A message that can't be read or stored at all has to stay in RabbitMQ. Each subscription would use up one of its
-// deliveries, and one of the 199 messages behind it too. So the Inbox pauses its receiver in the database, and no replica
-// subscribes until an operator has resumed it, even after a restart.
+// deliveries, and one of the 199 messages behind it too. So the Inbox writes a pause to the database, and no replica
+// subscribes until an operator has ended it, even after a restart.
 //
 // If the client library can't parse a message, it closes the connection, so the messages before that one can't be
-// acknowledged any more. The Inbox then subscribes once more, and takes them one by one.
+// acknowledged any more. The Inbox counts them, and fetches exactly that many. Taking them one by one would fetch the bad
+// message too, and a quorum queue would then put it behind the others that it has got back, where nobody finds it. The
+// library can drop messages when it closes, so the Inbox then subscribes again and reads slowly, to see whether any are left.
 
 // barrierError says why the next message can't be taken, and what to do.
 type barrierError struct {
 	error
-	hasClosed bool // the connection, before the earlier messages were stored
+	isAboveLimit bool // MaxMessageSize is the reason
+	earlier      int  // messages before it that are still in the queue
+	mayHaveMore  bool // than that
 }
 
 func (e barrierError) Unwrap() error { return e.error }
 
 func (i *Inbox) tooLargeToRead() error {
-	return barrierError{error: fmt.Errorf("the next message is larger than %d bytes: "+
+	return barrierError{isAboveLimit: true, error: fmt.Errorf("the next message is larger than %d bytes: "+
 		"raise InboxOptions.MaxMessageSize, or take the message out of the queue", i.largest)}
 }
 
@@ -40,38 +45,50 @@ func tooLargeToStore(err error) error {
 }
 
 // asBarrier recognizes the errors of the library's parser by their text, because it doesn't wrap them.
-func asBarrier(err error) error {
+func (r *inboxReader) asBarrier(err error) error {
 	closed, ok := errors.AsType[*amqp.Error](err)
 	if !ok || closed.Server ||
 		!(strings.Contains(closed.Reason, amqp.ErrSyntax.Reason) || strings.Contains(closed.Reason, amqp.ErrFrameTooLarge.Reason)) {
 		return err
 	}
-	return barrierError{hasClosed: true, error: errors.New("amqp091 can't parse the headers of a message: " +
-		"take it out of the queue with another client, and correct its sender")}
+	r.close() // so that the count is complete
+	return barrierError{
+		error:   errors.New("amqp091 can't parse the headers of the next message: take it out of the queue, and correct its sender"),
+		earlier: int(r.received.Load() - r.acknowledged), mayHaveMore: !r.socket.intake.isSlow(),
+	}
 }
+
+// maxSweeps limits the deliveries that a message which can't be parsed uses up.
+const maxSweeps = 3
+
+// pausedBy and a number of bytes are the author of a pause that a higher MaxMessageSize can end.
+const pausedBy = "an inbox with MaxMessageSize "
 
 // barrier is what one Run knows about such a message.
 type barrier struct {
-	unrecorded error // the reason, until the pause is written
-	isCareful  bool  // the next subscription takes the earlier messages one by one
-	isOutgrown bool  // the pause is that of a replica with a lower MaxMessageSize
+	unrecorded *barrierError // until the pause is written
+	isOutgrown bool          // the pause is that of a replica with a lower MaxMessageSize
+
+	sweeps  int // how often it has fetched earlier messages; while that is above 0, the pause doesn't apply to this replica
+	toFetch int // the next subscription only takes that many messages; 0 is no limit
 }
 
-// note reports whether err is about a message that wasn't known to be in the way.
+// note reports whether err is about a message that is in the way.
 func (b *barrier) note(err error) bool {
 	found, ok := errors.AsType[barrierError](err)
 	if !ok {
 		return false
 	}
-	b.unrecorded, b.isCareful = found, found.hasClosed && !b.isCareful
+	b.unrecorded, b.toFetch = &found, found.earlier
+	if b.sweeps++; (found.earlier == 0 && !found.mayHaveMore) || b.sweeps > maxSweeps {
+		b.sweeps, b.toFetch = 0, 0
+	}
 	return true
 }
 
-// recordBarrierAtOnce also works during a stop, or the next process would have to find the message again.
-func (r *inboxRun) recordBarrierAtOnce(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inboxDrain)
-	defer cancel()
-	_ = r.recordBarrier(ctx) // checkBarrier tries again
+// readerName is the same for all names of a renamed service.
+func (i *Inbox) readerName() string {
+	return stored.InboxReader(i.queue, i.records().First(i.service()))
 }
 
 func (r *inboxRun) recordBarrier(ctx context.Context) error {
@@ -79,10 +96,14 @@ func (r *inboxRun) recordBarrier(ctx context.Context) error {
 	if b.unrecorded == nil {
 		return nil
 	}
-	_, err := r.store.Pause(ctx, store.PauseRequest{
-		Lane: waybill.DefaultLane, Receiver: r.ownReceiver(), Replace: true,
-		By: stored.PausedByInbox + strconv.Itoa(r.largest), Reason: stored.CleanText(b.unrecorded.Error()),
-	})
+	request := store.PauseRequest{
+		Lane: waybill.DefaultLane, Receiver: r.readerName(), Replace: true,
+		By: "the inbox", Reason: stored.CleanText(b.unrecorded.Error()),
+	}
+	if b.unrecorded.isAboveLimit {
+		request.By = pausedBy + strconv.Itoa(r.largest)
+	}
+	_, err := r.store.Pause(ctx, request)
 	if err != nil {
 		return fmt.Errorf("%v (the other replicas don't know that yet: %w)", b.unrecorded, err)
 	}
@@ -92,7 +113,7 @@ func (r *inboxRun) recordBarrier(ctx context.Context) error {
 
 // checkBarrier returns an error unless the Inbox may subscribe.
 func (r *inboxRun) checkBarrier(ctx context.Context) error {
-	if err := r.recordBarrier(ctx); err != nil || r.barrier.isCareful {
+	if err := r.recordBarrier(ctx); err != nil || r.barrier.sweeps > 0 {
 		return err
 	}
 	pauses, err := r.store.Pauses(ctx)
@@ -101,13 +122,12 @@ func (r *inboxRun) checkBarrier(ctx context.Context) error {
 	}
 	r.barrier.isOutgrown = false
 	for _, pause := range pauses {
-		size, isOwn := strings.CutPrefix(pause.By, stored.PausedByInbox)
-		if !isOwn || pause.Receiver != r.ownReceiver() {
+		if pause.Receiver != r.readerName() {
 			continue
 		}
 		// A release with a higher limit has to become ready while the old replicas are still running.
-		if largest, _ := strconv.Atoi(size); largest >= r.largest {
-			return fmt.Errorf("it has stopped reading, because %s; then run `bridge resume --receiver %s`", pause.Reason, pause.Receiver)
+		if largest, err := strconv.Atoi(strings.TrimPrefix(pause.By, pausedBy)); err != nil || largest >= r.largest {
+			return fmt.Errorf("it has stopped reading, because %s; then run `%s`", pause.Reason, command.Resume("", pause.Receiver))
 		}
 		r.barrier.isOutgrown = true
 	}
@@ -117,7 +137,7 @@ func (r *inboxRun) checkBarrier(ctx context.Context) error {
 // passBarrier ends a pause that no longer applies, once a message has been stored.
 func (r *inboxRun) passBarrier(ctx context.Context) {
 	if r.barrier.isOutgrown {
-		_, err := r.store.Resume(ctx, waybill.DefaultLane, r.ownReceiver())
+		_, err := r.store.Resume(ctx, waybill.DefaultLane, r.readerName())
 		r.barrier.isOutgrown = err != nil
 	}
 }

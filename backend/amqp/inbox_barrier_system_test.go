@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
@@ -96,12 +97,12 @@ func TestInboxStopsAtAMessageThatItCannotTake(t *testing.T) {
 				b := postgresBilling(t)
 				arguments := amqp091.Table{"x-queue-type": queueType}
 				if queueType == "quorum" {
-					arguments["x-delivery-limit"] = 2
+					arguments["x-delivery-limit"] = 4
 				}
 				b.declare("mixed", arguments)
 				b.publish("mixed", slices.Concat(anonymous(orderMessages(1, 150)), []amqp091.Publishing{c.message}, orderMessages(151, 170))...)
 				b.options.MaxMessageSize = 100_000
-				for range 4 { // neither restarts nor other replicas use up deliveries
+				for range 6 { // neither restarts nor other replicas use up deliveries
 					before := len(b.log.Lines(logStopped))
 					st := b.open()
 					stop := b.start(b.inbox(st, "mixed", toOrder).Run)
@@ -111,7 +112,10 @@ func TestInboxStopsAtAMessageThatItCannotTake(t *testing.T) {
 				}
 				b.wantOrders(span(1, 150)...)
 				b.awaitWaiting("mixed", 21)
-				b.wantProblem(c.reason, "bridge resume")
+				b.wantProblem(c.reason, "bridge resume --receiver inbox-reader.mixed@shop")
+				if first, _, err := (&testBundle{url: b.url}).connect(t).Get("mixed", false); err == nil && first.MessageId != "" {
+					t.Errorf("message %s is first, and not the one in the way", first.MessageId)
+				}
 			})
 		}
 	}
@@ -152,9 +156,25 @@ func TestInboxStopsAtAMessageThatIsTooLargeForMySQL(t *testing.T) {
 
 	_, _, err := b.channel.Get("orders", true)
 	wantNoError(t, err)
-	_, err = st.Resume(t.Context(), waybill.DefaultLane, "inbox.orders")
+	_, err = b.db.Open(waybill.NewRegistry("")).Resume(t.Context(), waybill.DefaultLane, "inbox-reader.orders@shop")
 	wantNoError(t, err)
 	b.wantOrders(1, 2)
+}
+
+func TestAStopAtAMessageHoldsUpNeitherTheLineNorAnotherService(t *testing.T) {
+	b := postgresBilling(t)
+	b.options.MaxMessageSize = 1000
+	b.publish("orders", amqp091.Publishing{MessageId: "junk"}, orderMessage("1", 1), padded(orderMessage("2", 2), 2000))
+	inbox := b.orderedInbox(b.open(inOrder), 0, toOrder)
+	inbox.SetTick(time.Hour)
+	b.start(inbox.Run)
+	b.awaitLog(1, logStopped)
+	b.wantOrders(1)
+
+	other := newBilling(t, services.RabbitMQ(t), b.db)
+	other.options.MaxMessageSize = 1000
+	other.start(other.inbox(b.db.Open(waybill.NewRegistry("audit")), "orders", toOrder).Run)
+	other.awaitLog(1, logReading)
 }
 
 func TestInboxRefusesAStream(t *testing.T) {

@@ -2,12 +2,15 @@ package amqp
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/feature/inboxes"
 	"github.com/waybill-go/waybill/store"
@@ -26,7 +29,7 @@ import (
 // lineKept is when a worker hands a message in the line to the operators, in case no Inbox runs any more.
 const lineKept = 24 * time.Hour
 
-// inboxLine is what a subscription knows about the line.
+// inboxLine is what a replica knows about the line.
 type inboxLine struct {
 	isOpen   bool    // it may have messages
 	events   []int64 // its front, in order
@@ -41,19 +44,19 @@ type inboxLine struct {
 func (m *inboxMessage) isInLine() bool { return m.shelf == forLine }
 
 // addToLine takes a nil fault for a message that only has to wait.
-func (r *inboxReader) addToLine(m *inboxMessage, fault error) {
+func (r *inboxRun) addToLine(m *inboxMessage, fault error) {
 	r.setAside(m, forLine, fault)
-	m.envelope.DedupeKey = m.key + ":line"
+	// Only the team's function can tell which messages are copies, so that is left until they are fired.
+	m.envelope.DedupeKey = stored.InboxKeyPrefix + rand.Text()
 	m.envelope.DueAt, m.envelope.Delete = time.Now().Add(lineKept), waybill.WhenSucceeded // the real event has its own retention
 	r.line.isOpen, r.line.hasGrown = true, true
 }
 
 // advanceLine fires what it can. It never waits for a repair, because new messages have to be set aside meanwhile.
-func (r *inboxReader) advanceLine(ctx context.Context) {
-	for r.line.isOpen && r.alive() && ctx.Err() == nil {
+func (r *inboxRun) advanceLine(ctx context.Context, mayGoOn func() bool) {
+	for r.line.isOpen && mayGoOn() && ctx.Err() == nil {
 		hasMoved, err := r.stepLine(ctx)
 		r.line.err = err
-		r.reportReading()
 		if err != nil && ctx.Err() == nil {
 			r.quiet.WarnContext(ctx, "the inbox can't pass on the messages that it has set aside, trying again", "error", err)
 		}
@@ -65,7 +68,7 @@ func (r *inboxReader) advanceLine(ctx context.Context) {
 }
 
 // reportReading is for a subscription that can store messages.
-func (r *inboxReader) reportReading() {
+func (r *inboxRun) reportReading() {
 	if err := r.line.err; err != nil {
 		r.report(inboxes.Failing, fmt.Errorf("pass on the messages that are set aside: %w", err))
 	} else {
@@ -73,14 +76,14 @@ func (r *inboxReader) reportReading() {
 	}
 }
 
-func (r *inboxReader) reportStuck(event int64, err error) {
+func (r *inboxRun) reportStuck(event int64, err error) {
 	if r.state.SetStuck(event, err) {
 		heartbeat.Soon(r.store)
 	}
 }
 
 // stepLine deals with the front of the line.
-func (r *inboxReader) stepLine(ctx context.Context) (hasMoved bool, err error) {
+func (r *inboxRun) stepLine(ctx context.Context) (hasMoved bool, err error) {
 	l := &r.line
 	if len(l.events) == 0 {
 		if l.events, err = r.waitingEvents(ctx, nil); err != nil {
@@ -116,7 +119,7 @@ func (r *inboxReader) stepLine(ctx context.Context) (hasMoved bool, err error) {
 }
 
 // waitingEvents returns the events in the line, in order. If among isn't nil, it only looks at those.
-func (r *inboxReader) waitingEvents(ctx context.Context, among []int64) (events []int64, err error) {
+func (r *inboxRun) waitingEvents(ctx context.Context, among []int64) (events []int64, err error) {
 	filter := store.Filter{Receiver: r.ownReceiver(), Events: among, State: "scheduled", Limit: 10 * inboxMessages}
 	for {
 		page, err := r.store.Deliveries(ctx, filter)
@@ -138,7 +141,7 @@ func (r *inboxReader) waitingEvents(ctx context.Context, among []int64) (events 
 
 // load returns as many of the events as fit into one transaction, and the last id that it has dealt with. It leaves out
 // those that an operator has cancelled.
-func (r *inboxReader) load(ctx context.Context, ids []int64) (events []*waybill.Event, through int64, err error) {
+func (r *inboxRun) load(ctx context.Context, ids []int64) (events []*waybill.Event, through int64, err error) {
 	through = ids[len(ids)-1]
 	if ids, err = r.waitingEvents(ctx, ids); len(ids) == 0 {
 		return nil, through, err
@@ -148,7 +151,7 @@ func (r *inboxReader) load(ctx context.Context, ids []int64) (events []*waybill.
 	}
 	for n, size := 0, 0; n < len(events) && n < len(ids)-1; n++ {
 		one, _ := strconv.Atoi(events[n].Headers["size"])
-		if size += one; size >= inboxBytes {
+		if size += one; size >= inboxBytes || isSuspect(events[n]) {
 			ids, through = ids[:n+1], ids[n]
 		}
 	}
@@ -156,9 +159,33 @@ func (r *inboxReader) load(ctx context.Context, ids []int64) (events []*waybill.
 	return events, through, err
 }
 
+var errCrashes = errors.New("RabbitMQ had to deliver it again and again, and then a process ended while it was being tried")
+
+// isSuspect reports whether a message may be what kept crashing the process, while it was still in RabbitMQ.
+func isSuspect(event *waybill.Event) bool { return event.Headers["error"] == errNearLimit.Error() }
+
+// mayTry leaves a mark before the team's function gets a suspect, so that it can only crash one more process.
+func (r *inboxRun) mayTry(ctx context.Context, event *waybill.Event) error {
+	if !isSuspect(event) || r.survived == event.ID {
+		return nil
+	}
+	mark := r.marker("tried " + event.UID)
+	if err := r.write(waybill.Suppress(ctx, "it only marks an attempt"), r.store, false, mark); err != nil {
+		return err
+	}
+	if mark.isCopy {
+		return waybill.Permanent(errCrashes)
+	}
+	r.survived = event.ID
+	return nil
+}
+
 // revive prepares a message of the line for storing.
-func (r *inboxReader) revive(event *waybill.Event) (m *inboxMessage, err error) {
+func (r *inboxRun) revive(ctx context.Context, event *waybill.Event) (m *inboxMessage, err error) {
 	if m, err = messageOf(event); err == nil {
+		err = r.mayTry(ctx, event)
+	}
+	if err == nil {
 		collectAfter(len(m.Body))
 		err = r.convert(m)
 	}
@@ -174,10 +201,13 @@ func (r *inboxReader) revive(event *waybill.Event) (m *inboxMessage, err error) 
 }
 
 // fireInOrder returns how many of the events it has fired. Unless that is all of them, the next one has failed or may.
-func (r *inboxReader) fireInOrder(ctx context.Context, events []*waybill.Event) (done int, fault error) {
+func (r *inboxRun) fireInOrder(ctx context.Context, events []*waybill.Event) (done int, fault error) {
 	var messages []*inboxMessage
-	for _, event := range events {
-		m, err := r.revive(event)
+	for n, event := range events {
+		if n > 0 && isSuspect(event) { // it goes alone
+			break
+		}
+		m, err := r.revive(ctx, event)
 		if fault = err; fault != nil {
 			break
 		}
@@ -194,16 +224,16 @@ func (r *inboxReader) fireInOrder(ctx context.Context, events []*waybill.Event) 
 }
 
 // giveUpIfDue hands the line's first message to the operators if it has had its time and holds up a good one.
-func (r *inboxReader) giveUpIfDue(ctx context.Context, event *waybill.Event, fault error) (hasGivenUp bool, err error) {
+func (r *inboxRun) giveUpIfDue(ctx context.Context, event *waybill.Event, fault error) (hasGivenUp bool, err error) {
 	now, err := r.store.Now(ctx)
 	if err != nil || now.Sub(event.RecordedAt) < r.times.wait {
 		return false, err
 	}
-	r.reportStuck(event.ID, fault)
-	if isLocked(fault) {
-		return false, nil
+	if !isLocked(fault) {
+		err = r.findGood(ctx, event.ID)
 	}
-	if err := r.findGood(ctx, event.ID); err != nil || r.line.good <= event.ID {
+	if isLocked(fault) || err != nil || r.line.good <= event.ID {
+		r.reportStuck(event.ID, fault)
 		return false, err
 	}
 	// The search has shown that the database works, so a failure now is the message's own.
@@ -220,7 +250,7 @@ func (r *inboxReader) giveUpIfDue(ctx context.Context, event *waybill.Event, fau
 }
 
 // findGood looks for a message after an event that could be fired. It tries each one only once.
-func (r *inboxReader) findGood(ctx context.Context, after int64) (err error) {
+func (r *inboxRun) findGood(ctx context.Context, after int64) (err error) {
 	l := &r.line
 	l.checked = max(l.checked, after)
 	if l.good > after {
@@ -233,12 +263,12 @@ func (r *inboxReader) findGood(ctx context.Context, after int64) (err error) {
 		}
 		l.events, l.hasGrown = all, false
 	}
-	for ctx.Err() == nil {
+	for page := 2; ctx.Err() == nil; page = min(4*page, inboxMessages) { // usually the very next one is good
 		next, _ := slices.BinarySearch(l.events, l.checked+1)
 		if next == len(l.events) {
 			break
 		}
-		events, through, err := r.load(ctx, l.events[next:min(len(l.events), next+inboxMessages)])
+		events, through, err := r.load(ctx, l.events[next:min(len(l.events), next+page)])
 		if err != nil {
 			return err
 		}
@@ -257,8 +287,11 @@ func (r *inboxReader) findGood(ctx context.Context, after int64) (err error) {
 }
 
 // isGood returns an error if the database can't tell.
-func (r *inboxReader) isGood(ctx context.Context, event *waybill.Event) (bool, error) {
-	m, err := r.revive(event)
+func (r *inboxRun) isGood(ctx context.Context, event *waybill.Event) (bool, error) {
+	if isSuspect(event) { // it can't be tried out of turn
+		return true, r.probe(ctx)
+	}
+	m, err := r.revive(ctx, event)
 	if err != nil || m.isCancelled || m.shelf != "" {
 		return false, nil
 	}
@@ -271,7 +304,7 @@ func (r *inboxReader) isGood(ctx context.Context, event *waybill.Event) (bool, e
 	return false, r.probe(ctx)
 }
 
-func (r *inboxReader) removeFromLine(ctx context.Context, events []*waybill.Event) error {
+func (r *inboxRun) removeFromLine(ctx context.Context, events []*waybill.Event) error {
 	if len(events) == 0 {
 		return nil
 	}

@@ -5,7 +5,10 @@ package amqp_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"runtime"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -201,5 +204,55 @@ func TestALineWithoutAnInboxEndsAsFailedDeliveries(t *testing.T) {
 	b.awaitCount(2, failedAside)
 	if n := len(b.events("order.placed")); n != 0 {
 		t.Errorf("workers have fired %d messages of the line", n)
+	}
+}
+
+func TestOnlyTheFunctionsDedupeKeyDecidesAboutMessagesThatWereSetAside(t *testing.T) {
+	for name, opts := range map[string]waybill.Options{"ordered": inOrder, "unordered": {}} {
+		t.Run(name, func(t *testing.T) {
+			b := postgresBilling(t)
+			for _, sequence := range []int32{1, 2, 2, 3} {
+				b.publish("orders", amqp091.Publishing{MessageId: "lamp", Headers: amqp091.Table{"sequence": sequence}})
+			}
+			stop := b.start(b.orderedInbox(b.open(opts), time.Hour, toOrder).Run)
+			b.publish("orders", orderMessage("last", 4))
+			b.awaitCount(1, "event WHERE correlation_id = 'last'")
+			b.wantSettled(stop)
+			st := b.open(opts)
+			b.start(b.orderedInbox(st, time.Hour, func(message amqp091.Delivery) (any, error) {
+				sequence, _ := message.Headers["sequence"].(int32)
+				return waybill.Envelope{Event: orderPlaced{}, DedupeKey: fmt.Sprint("lamp-", sequence)}, nil
+			}).Run)
+			b.deliver(st)
+			b.awaitCount(4, "event WHERE name = 'order.placed'")
+		})
+	}
+}
+
+// The function ends its goroutine, which to the Inbox is as abrupt as a crash.
+func TestAMessageThatCrashesTheProcessTakesNoOtherWithIt(t *testing.T) {
+	b := postgresBilling(t)
+	b.declare("limited", amqp091.Table{"x-queue-type": "quorum", "x-delivery-limit": 20})
+	b.publish("limited", orderMessages(1, 30)...)
+	var crashes atomic.Int64
+	inbox := b.inbox(b.open(inOrder), "limited", func(message amqp091.Delivery) (any, error) {
+		if message.MessageId == "1" {
+			crashes.Add(1)
+			runtime.Goexit()
+		}
+		return toOrder(message)
+	})
+	inbox.SetTick(20 * time.Millisecond)
+	b.start(func(ctx context.Context) error {
+		for ctx.Err() == nil && crashes.Load() < 20 {
+			var process sync.WaitGroup
+			process.Go(func() { _ = inbox.Run(ctx) })
+			process.Wait()
+		}
+		return nil
+	})
+	b.wantOrders(span(2, 30)...)
+	if n, kept := crashes.Load(), b.db.Count("delivery WHERE receiver = 'inbox.limited'"); n != 11 || kept == 0 {
+		t.Errorf("%d crashes, and %d messages kept; want 10 before it is set aside, one after that, and the message", n, kept)
 	}
 }

@@ -23,9 +23,11 @@ import (
 // inboxRun is one call of Inbox.Run.
 type inboxRun struct {
 	*Inbox
-	id      string // of its heartbeat
-	state   *inboxes.Inbox
-	barrier barrier
+	id       string // of its heartbeat
+	state    *inboxes.Inbox
+	barrier  barrier
+	line     inboxLine
+	survived int64 // the event of the last suspect that it has tried
 }
 
 // Run stores messages until ctx is cancelled, finishes the current transaction, and returns nil. You only need to call it
@@ -42,27 +44,47 @@ func (i *Inbox) Run(ctx context.Context) error {
 	stopHeartbeat := heartbeat.Start(i.store, i.log, r.process, new(heartbeat.Tally))
 	defer stopHeartbeat()
 	records := registrar.New(i.store, i.log, []*waybill.Receiver{i.store.Info().Registry.Receiver(i.receiver())})
+	lingering, stopLingering := withGrace(ctx)
+	defer stopLingering()
 	for failures := 1; ; failures++ {
-		began := time.Now()
-		records.Once(ctx) // so that the first message to be set aside already goes to this service
-		err := asBarrier(r.serve(ctx))
-		if r.barrier.note(err) {
+		began, serving := time.Now(), ctx
+		if r.barrier.sweeps > 0 { // no other process would store the messages before the one in the way
+			serving = lingering
+		}
+		records.Once(serving) // so that the first message to be set aside already goes to this service
+		err := r.serve(serving)
+		isBarrier := r.barrier.note(err)
+		if isBarrier {
 			i.log.ErrorContext(ctx, "the inbox can't take the next message", "error", err)
 			r.report(inboxes.Failing, err)
-			r.recordBarrierAtOnce(ctx)
-			failures = 0
+			_ = r.recordBarrier(lingering) // checkBarrier tries again
 		}
+		goesOn := isBarrier || errors.Is(err, errResubscribe)
 		switch {
+		case goesOn && r.barrier.sweeps > 0 && lingering.Err() == nil, goesOn && ctx.Err() == nil:
+			continue
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, errResubscribe) || failures == 0:
-			continue
 		case time.Since(began) > stableAfter:
 			failures = 1
 		}
 		r.report(inboxes.Failing, err)
 		i.quiet.WarnContext(ctx, "the inbox isn't reading its queue, trying again", "error", err)
+		if isReading, err := r.isReplicaReading(ctx); !isReading && err == nil { // what is stored doesn't need RabbitMQ
+			r.line = inboxLine{isOpen: true}
+			r.advanceLine(ctx, func() bool { return true })
+		}
 		clock.Sleep(ctx, retryWait(failures))
+	}
+}
+
+// withGrace returns a context that ends a moment after ctx.
+func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	lingering, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(inboxDrain, cancel) })
+	return lingering, func() {
+		stop()
+		cancel()
 	}
 }
 
@@ -94,19 +116,22 @@ func (r *inboxRun) serve(ctx context.Context) error {
 	}
 	defer s.close()
 	defer s.socket.intake.abandon()
-	reader := &inboxReader{inboxRun: r, session: s, isAlone: r.isOrdered(""), line: inboxLine{isOpen: true}}
+	reader := &inboxReader{inboxRun: r, session: s, isAlone: r.isOrdered("")}
 	if reader.isAlone {
 		err = reader.subscribeAlone(ctx)
 	} else {
 		err = reader.subscribe(ctx)
 	}
 	if err != nil {
-		return err
+		return reader.asBarrier(err)
 	}
 	r.log.InfoContext(ctx, "the inbox is reading its queue")
 	r.report(inboxes.Reading, nil)
 	defer r.state.SetStuck(0, nil)
-	return reader.read(ctx)
+	r.line = inboxLine{isOpen: true}
+	err = reader.read(ctx)
+	reader.endSweep(ctx, err)
+	return reader.asBarrier(err)
 }
 
 // To keep a queue's order, only one consumer may read it. Quorum queues ignore exclusive consumers, and an election in the

@@ -14,8 +14,11 @@ const InboxPrefix = "inbox."
 // InboxEvent returns the event of the messages that an Inbox has set aside for a receiver.
 func InboxEvent(receiver string) string { return OwnPrefix + receiver }
 
-// PausedByInbox and a number of bytes are the author of the pause with which an Inbox stops all replicas from reading.
-const PausedByInbox = "an inbox with MaxMessageSize "
+// InboxReaderPrefix begins the name of the pause with which an Inbox stops all its replicas from reading.
+const InboxReaderPrefix = "inbox-reader."
+
+// InboxReader returns that name. It isn't the Inbox's receiver, whose pauses cover every service with the same queue name.
+func InboxReader(queue, service string) string { return OfService(InboxReaderPrefix+queue, service) }
 
 // An Inbox adds these headers to its events.
 const (

@@ -26,7 +26,7 @@
 //	history.error           contains Unreceived                    no receiver got the delivery's failure event
 //	history.error           begins with Expired                    the delivery has expired
 //	incoming.retry_at       not before due_at, without an error    the row is waiting, and hasn't failed
-//	pause.by                begins with PausedByInbox              no replica of an Inbox reads its queue
+//	pause.receiver          begins with InboxReaderPrefix          no replica of an Inbox reads its queue
 //	pause.lane              a CommandKind                          a schedule is paused, or is to run now
 //	process.digest          see heartbeat.Digest                   the declarations of a process
 //	subscription.receiver   DeclarationsRow                        its revision is that of table declaration

@@ -22,22 +22,16 @@ var inboxStuckKind = definition{
 	Remedy:    always("The messages are waiting in RabbitMQ. Remove the cause, and check that the problem clears:", command.WatchStatus),
 }
 
-// inboxPauses are those with which an Inbox has stopped itself. The state repeats a pause for each name of its receiver.
-func inboxPauses(s *read.State) (pauses []store.Pause) {
-	for _, pause := range s.Pauses {
-		isSame := func(other store.Pause) bool { return other.Since.Equal(pause.Since) && other.Reason == pause.Reason }
-		if strings.HasPrefix(pause.By, stored.PausedByInbox) && !slices.ContainsFunc(pauses, isSame) {
-			pauses = append(pauses, pause)
-		}
-	}
-	return pauses
-}
-
 func stoppedInboxes(s *read.State) (found []Finding) {
-	for _, pause := range inboxPauses(s) {
+	for _, pause := range s.Pauses {
+		reader, service := stored.ServiceIn(pause.Receiver)
+		queue, isInbox := strings.CutPrefix(reader, stored.InboxReaderPrefix)
+		if !isInbox {
+			continue
+		}
 		found = append(found, Finding{
-			Kind: InboxStuck, Receivers: []string{pause.Receiver}, Lane: pause.Lane, Since: pause.Since,
-			What:    "the inbox of queue " + strings.TrimPrefix(pause.Receiver, stored.InboxPrefix) + " has stopped at a message",
+			Kind: InboxStuck, Receivers: []string{stored.InboxPrefix + queue}, Lane: pause.Lane, Since: pause.Since,
+			What:    "the inbox of queue " + queue + " in the service " + service + " has stopped at a message",
 			Details: []string{pause.Reason},
 			Remedy: Remedy{
 				Advice:  "That message and the later ones are still in RabbitMQ. Once you have dealt with it, let the inbox go on:",
@@ -53,8 +47,8 @@ func failingInboxes(s *read.State) (found []Finding) {
 	for n, first := range s.Inboxes {
 		isReplica := func(other read.Inbox) bool { return other.Queue == first.Queue && other.Service == first.Service }
 		receiver := stored.InboxPrefix + first.Queue
-		isStopped := slices.ContainsFunc(inboxPauses(s), func(p store.Pause) bool {
-			return p.Receiver == receiver || p.Receiver == stored.OfService(receiver, first.Service)
+		isStopped := slices.ContainsFunc(s.Pauses, func(p store.Pause) bool {
+			return p.Receiver == stored.InboxReader(first.Queue, first.Service)
 		})
 		if slices.IndexFunc(s.Inboxes, isReplica) < n || isStopped {
 			continue

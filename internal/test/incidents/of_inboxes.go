@@ -31,7 +31,7 @@ var _ = register([]Incident{{
 	Kind: problem.InboxStuck, Cause: "a message that is too large", setups: ordinary,
 	begin: func(s *Shop) {
 		_, err := s.program.Pause(s.t.Context(), store.PauseRequest{
-			Lane: s.Lane, Receiver: stored.InboxPrefix + s.Name, By: stored.PausedByInbox + "100", Reason: "it is too large",
+			Lane: s.Lane, Receiver: stored.InboxReader(s.Name, "shop"), By: "the inbox", Reason: "it is too large",
 		})
 		s.must(err)
 	},
