@@ -22,7 +22,17 @@ import (
 // The first message's backoff grows to an hour, which is too long for the others to wait once the route works again. So
 // the sender also makes it due as a probe, which doesn't use up an attempt.
 //
+// A full queue usually has room again long before the first step of the backoff is over. So its line first takes short
+// pauses, which don't use up attempts either. They double up to that step, and begin anew when a message is confirmed.
+//
 // Each message in a line has a last error. That lets the next publisher find them through an index, and rebuild the lines.
+
+const (
+	firstPause = 10 * time.Millisecond
+	// leastFront is how many messages are made due when a line starts to move. More would mostly be postponed again if
+	// the queue is still nearly full.
+	leastFront = 64
+)
 
 // line is the unfinished messages of a route that has failed.
 type line struct {
@@ -32,6 +42,7 @@ type line struct {
 	confirmed int     // since then; only that many may follow the first message in its batch, in case the route fails again
 	hasMoved  bool    // the first message has left, so the next ones have to be made due
 	tendAt    time.Time
+	pause     time.Duration // the last one for a full queue, or 0 if a message has been confirmed since
 
 	probed  int64     // the delivery that was made due early
 	retryAt time.Time // of its next attempt
@@ -109,16 +120,25 @@ func (s *sender) updateLine(d *delivery) {
 		return
 	}
 	d.hasUpdatedLine = true
-	if d.holdsRoute {
-		l := s.lines.join(d)
-		if l.ahead(d) == 0 {
-			l.failures++
+	if !d.holdsRoute {
+		if l := s.lines.of(d); l != nil && s.lines.leave(d.route(), d.ID) && d.outcome == confirmed {
+			l.failures, l.pause = 0, 0
+			l.confirmed++
 		}
-		l.err, l.confirmed, l.hasMoved, l.tendAt = d.err, 0, false, time.Now().Add(s.routes.backoff.Step(max(l.failures, 1)))
-	} else if l := s.lines.of(d); l != nil && s.lines.leave(d.route(), d.ID) && d.outcome == confirmed {
-		l.failures = 0
-		l.confirmed++
+		return
 	}
+	l := s.lines.join(d)
+	l.err, l.confirmed = d.err, 0
+	switch pause := max(2*l.pause, firstPause); {
+	case l.ahead(d) > 0: // it was already on its way
+	case d.outcome == refused && pause < s.routes.backoff.Step(1):
+		l.hasMoved = l.pause == 0
+		l.pause, d.pause, l.tendAt = pause, pause, time.Now().Add(pause)
+	default:
+		l.failures++
+		l.hasMoved, l.tendAt = false, time.Now().Add(s.routes.backoff.Step(l.failures))
+	}
+	s.lines.tendAt = clock.EarliestSet(s.lines.tendAt, l.tendAt)
 }
 
 // probeEnded returns how long a message that has failed as a probe still has to wait for its next attempt.
@@ -157,7 +177,7 @@ func (s *sender) tendLines(ctx context.Context) {
 		case !now.Before(l.tendAt) && len(fronts) < batchSize:
 			front := l.ids[:1]
 			if l.hasMoved {
-				front = l.ids[:min(len(l.ids), batchSize)]
+				front = l.ids[:min(len(l.ids), leastFront+l.confirmed, batchSize)]
 			}
 			for _, id := range front {
 				fronts[id] = route
@@ -235,7 +255,7 @@ func (s *sender) rebuildLines() error {
 	s.lines.byRoute = make(map[routeID]*line, len(found))
 	for route, ids := range found {
 		slices.Sort(ids)
-		s.lines.byRoute[route] = &line{ids: ids, tendAt: time.Now()}
+		s.lines.byRoute[route] = &line{ids: ids, tendAt: time.Now(), pause: longestRouteWait}
 	}
 	return nil
 }

@@ -55,3 +55,44 @@ func TestFailedRouteIsProbedWithoutUsingUpAttempts(t *testing.T) {
 		}
 	})
 }
+
+// The queue holds 50 messages, and its consumer takes one every 4 ms.
+func TestFullQueueIsFilledAsFastAsItIsEmptied(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const total, capacity, each = 300, 50, 4 * time.Millisecond
+		st, broker := waybilltest.SQLite(t, waybill.NewRegistry("shop")), new(peer)
+		outbox, err := NewOutbox(st, "amqp://peer", OutboxOptions{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range total {
+			if err := outbox.PublishNow(t.Context(), "", "mails", false, false, amqp.Publishing{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var emptyAt time.Time
+		broker.alter = func(method uint32, answer []byte) ([]byte, time.Duration) {
+			switch backlog := max(time.Until(emptyAt), 0); {
+			case method == methodQueue:
+				answer[15] = byte(backlog / each)
+			case method == methodPublish && backlog >= capacity*each:
+				answer[10] = 120 // basic.nack
+			case method == methodPublish:
+				emptyAt = time.Now().Add(backlog + each)
+			}
+			return answer, 0
+		}
+		connection := broker.open(t, "amqp")
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		running.Go(func() { _ = outbox.runOn(t.Context(), connection) })
+		time.Sleep(total*each + 500*time.Millisecond)
+		if rows, err := st.Deliveries(t.Context(), store.Filter{Status: waybill.Succeeded, Limit: -1}); len(rows) != total {
+			t.Errorf("%d of %d messages have been published: %v", len(rows), total, err)
+		}
+		if attempts, err := st.History(t.Context(), store.HistoryFilter{Limit: 2 * total}); len(attempts) != total {
+			t.Errorf("%d attempts for %d messages: %v", len(attempts), total, err)
+		}
+	})
+}
