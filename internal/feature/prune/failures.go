@@ -61,7 +61,9 @@ func keepFailures(ctx context.Context, p plug.Prune) (kept []int64, err error) {
 }
 
 // reopenFailures is plug.Feature.Prune. A failure whose failure event is gone counts as dealt with. So if that event goes
-// without having been delivered, its failure has to become one that has none.
+// without having been delivered, its failure has to record that. It keeps the event's name, because some receivers may have
+// acted on it, which operators need to know before a retry. The mark is a null in failure_unreceived, which no release
+// writes together with a name. True would claim that the event has no receiver.
 func reopenFailures(ctx context.Context, p plug.Prune) error {
 	events := p.Events
 	if p.Large != 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -151,6 +152,42 @@ func TestAFailureIsOnlyDealtWithOnceItsEventIsDelivered(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Whoever retries the failure has to know that the refund has run, even when its event is long gone. The other receiver's
+// failure event has the same name and cause, but has been delivered.
+func TestAFailureKeepsItsWarningWhenItsEventIsPruned(t *testing.T) {
+	eachShared(t, func(s shared) {
+		reg := waybill.NewRegistry("shop")
+		for _, key := range []string{"pay", "ship"} {
+			reg.Add(waybill.Receiver{Key: key, Event: "order", Options: waybill.Options{OnFailure: "order.failed"},
+				Run: func(context.Context, *waybill.Delivery) error { return waybill.Permanent(errors.New("refused")) }})
+		}
+		reg.Add(waybill.Receiver{Key: "refund", Event: "order.failed", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		reg.Add(waybill.Receiver{Key: "chat", Event: "order.failed", Run: func(_ context.Context, d *waybill.Delivery) error {
+			if strings.Contains(string(d.Event.Payload), `"ship"`) {
+				return waybill.Cancel(nil)
+			}
+			return nil
+		}})
+		st := s.Open(reg)
+		s.deliver(st, "order")
+		for _, wait := range []time.Duration{0, 40 * day} {
+			time.Sleep(wait)
+			s.runAPrune(st)
+			report, err := ops.Status(s.Context(), st, nil)
+			s.wantError("<nil>", err)
+			p := slices.DeleteFunc(report.Problems, func(p ops.Problem) bool { return p.Kind != "failed" })
+			if len(p) != 1 || !strings.Contains(p[0].Text, "1 delivery to ship failed") {
+				s.Errorf("after %v, the status reports %d failures: %.300v", wait, len(p), fmt.Sprint(p))
+			}
+			fired, err := failure.FiredByReceiver(s.Context(), st)
+			if !slices.Equal(fired["ship"], []string{"order.failed"}) {
+				s.Errorf("after %v, the failure events are %q: %v", wait, fired, err)
+			}
+		}
+		s.want("after 40 days", "order")
+	})
 }
 
 func TestTheStatusAdvisesNoRetryOfFailuresThatAreDealtWith(t *testing.T) {

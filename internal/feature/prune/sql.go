@@ -17,20 +17,20 @@ type statements struct {
 	// undeliveredFor returns the failed rows of the history that have an undelivered failure event among the events @ids.
 	// It leaves out events that have already lost a part of their history, because those were judged before that.
 	undeliveredFor string
-	reopen         string // removes the failure event from the rows @ids
+	reopen         string // marks the failure events of the rows @ids as undelivered
 	// endsOfFailures return the service, the own Keep, the headers and the time of the oldest and the newest failure of @receiver.
 	endsOfFailures [2]string
 }
 
 // dialect has the parts in which the databases differ.
 type dialect struct {
-	prefix                   string
-	inIDs                    string
-	bigint, text             string // casts
-	failures                 string // the table and the condition for the index of failed deliveries
-	isFailed                 string // a condition that doesn't select that index
-	history                  string // the table h, with the index for an event
-	isHandled, isUndelivered string // see package failure
+	prefix                               string
+	inIDs                                string
+	bigint, text                         string // casts
+	failures                             string // the table and the condition for the index of failed deliveries
+	isFailed                             string // a condition that doesn't select that index
+	history                              string // the table h, with the index for an event
+	isHandled, isUndelivered, deliveryOf string // see package failure
 }
 
 func statementsFor(d dialect) *statements {
@@ -42,6 +42,8 @@ SELECT id, COALESCE(service, ''),
             GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL,
        COALESCE((SELECT max(ended_at) FROM ` + historyOf + `), recorded_at)
   FROM ` + d.prefix + `event AS e WHERE id `
+	undelivered := d.prefix + `event AS f
+         WHERE id ` + d.inIDs + ` AND causation_id IS NOT NULL AND suppressed IS NULL AND ` + d.isUndelivered
 	end := func(order string) string {
 		return `
 SELECT COALESCE(service, ''), COALESCE(keep_seconds, 0), CASE WHEN keep_seconds > 0 THEN COALESCE(headers` + d.text + `, '') ELSE '' END, ended_at
@@ -61,11 +63,12 @@ SELECT COALESCE((SELECT max(ended_at) FROM ` + d.prefix + `history WHERE event_i
 		failedBetween: candidates + `> @after` + d.bigint + ` AND id <= @until` + d.bigint + ` ORDER BY id LIMIT @limit` + d.bigint,
 		undeliveredFor: `
 SELECT h.id
-  FROM (SELECT DISTINCT causation_id, name FROM ` + d.prefix + `event AS f
-         WHERE id ` + d.inIDs + ` AND causation_id IS NOT NULL AND suppressed IS NULL AND ` + d.isUndelivered + `) AS gone
+  FROM (SELECT causation_id, name, count(*) - count(` + d.deliveryOf + `) AS unknown FROM ` + undelivered + `
+         GROUP BY causation_id, name) AS gone
  CROSS JOIN ` + d.history + `
- WHERE h.event_id = gone.causation_id AND h.failure_event = gone.name AND ` + d.isFailed,
-		reopen:         `UPDATE ` + d.prefix + `history SET failure_event = NULL WHERE id ` + d.inIDs,
+ WHERE h.event_id = gone.causation_id AND h.failure_event = gone.name AND NOT h.failure_unreceived AND ` + d.isFailed + `
+   AND (gone.unknown > 0 OR h.delivery_id IN (SELECT ` + d.deliveryOf + ` FROM ` + undelivered + `))`,
+		reopen:         `UPDATE ` + d.prefix + `history SET failure_unreceived = NULL WHERE id ` + d.inIDs,
 		endsOfFailures: [2]string{end(`ASC`), end(`DESC`)},
 	}
 }
@@ -76,20 +79,20 @@ var feature = sqldb.NewFeature("prune",
 		history:   `waybill.history AS h`,
 		failures:  `waybill.history WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome || '' = 'failed' AND retried_at IS NULL`,
-		isHandled: failure.PostgresIsHandled, isUndelivered: failure.PostgresIsUndelivered,
+		isHandled: failure.PostgresIsHandled, isUndelivered: failure.PostgresIsUndelivered, deliveryOf: failure.PostgresDeliveryOf,
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (@ids)`,
 		history:   `waybill_history AS h FORCE INDEX (by_event)`,
 		failures:  `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
 		isFailed:  `is_failed = 1`,
-		isHandled: failure.MySQLIsHandled, isUndelivered: failure.MySQLIsUndelivered,
+		isHandled: failure.MySQLIsHandled, isUndelivered: failure.MySQLIsUndelivered, deliveryOf: failure.MySQLDeliveryOf,
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (SELECT value FROM json_each(@ids))`,
 		history:   `waybill_history AS h INDEXED BY waybill_history_event`,
 		failures:  `waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome = 'failed' AND retried_at IS NULL`,
-		isHandled: failure.SQLiteIsHandled, isUndelivered: failure.SQLiteIsUndelivered,
+		isHandled: failure.SQLiteIsHandled, isUndelivered: failure.SQLiteIsUndelivered, deliveryOf: failure.SQLiteDeliveryOf,
 	}),
 )
