@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -37,16 +38,25 @@ const (
 // line is the unfinished messages of a route that has failed.
 type line struct {
 	ids       []int64 // of the deliveries, in ascending order, and never empty
-	err       error   // of the last failure, if this process has seen one
-	failures  int     // in a row
-	confirmed int     // since then; only that many may follow the first message in its batch, in case the route fails again
-	hasMoved  bool    // the first message has left, so the next ones have to be made due
+	addresses map[int64]address
+	progress
+	trials
+}
+
+// progress is what a line knows about its first message.
+type progress struct {
+	err       error // of the last failure, if this process has seen one
+	failures  int   // in a row
+	confirmed int   // since then; only that many may follow the first message in its batch, in case the route fails again
+	hasMoved  bool  // the first message has left, so the next ones have to be made due
 	tendAt    time.Time
 	pause     time.Duration // the last one for a full queue, or 0 if a message has been confirmed since
 
 	probed  int64     // the delivery that was made due early
 	retryAt time.Time // of its next attempt
 }
+
+func (l *line) first() address { return l.addresses[l.ids[0]] }
 
 // ahead returns how many messages of the line come before d.
 func (l *line) ahead(d *delivery) int {
@@ -69,30 +79,47 @@ func (l *line) reason() string {
 // lines has the line of each route that has one.
 type lines struct {
 	byRoute map[routeID]*line
-	tendAt  time.Time // the earliest of any line
+	scopes  map[routeID]scope // of each exchange that has shown that headers may matter
+	tendAt  time.Time         // the earliest of any line
+}
+
+func newLines() lines { return lines{byRoute: map[routeID]*line{}, scopes: map[routeID]scope{}} }
+
+func (ls *lines) routeOf(d *delivery) routeID {
+	a := d.address()
+	return a[ls.scopeOf(a)]
 }
 
 func (ls *lines) of(d *delivery) *line {
 	if len(ls.byRoute) == 0 {
 		return nil
 	}
-	return ls.byRoute[d.route()]
+	return ls.byRoute[ls.routeOf(d)]
 }
 
-func (ls *lines) join(d *delivery) *line {
-	l := ls.of(d)
+func (ls *lines) join(d *delivery) *line { return ls.add(ls.routeOf(d), d.ID, d.address()) }
+
+func (ls *lines) add(route routeID, id int64, a address) *line {
+	l := ls.byRoute[route]
 	if l == nil {
-		if ls.byRoute == nil {
-			ls.byRoute = map[routeID]*line{}
-		}
-		l = &line{tendAt: time.Now()}
-		ls.byRoute[d.route()] = l
+		l = &line{addresses: map[int64]address{}, progress: progress{tendAt: time.Now()}}
+		l.nextTrialAt = l.tendAt
+		ls.byRoute[route] = l
 	}
-	if i, found := slices.BinarySearch(l.ids, d.ID); !found {
-		l.ids = slices.Insert(l.ids, i, d.ID)
+	if i, found := slices.BinarySearch(l.ids, id); !found {
+		l.ids, l.addresses[id] = slices.Insert(l.ids, i, id), a
+		l.hasUntried = l.hasUntried || a[byHeaders] != l.first()[byHeaders]
+	}
+	ls.tendBy(l, l.tendAt)
+	return l
+}
+
+// tendBy sets when the line is tended next. That is sooner if a trial is waiting.
+func (ls *lines) tendBy(l *line, at time.Time) {
+	if l.tendAt = at; l.needsTrials && l.hasUntried && l.nextTrialAt.Before(at) {
+		l.tendAt = l.nextTrialAt
 	}
 	ls.tendAt = clock.EarliestSet(ls.tendAt, l.tendAt)
-	return l
 }
 
 // leave reports whether the message was in the route's line.
@@ -101,13 +128,15 @@ func (ls *lines) leave(route routeID, id int64) bool {
 	if l == nil {
 		return false
 	}
+	delete(l.addresses, id)
 	i, found := slices.BinarySearch(l.ids, id)
 	switch {
 	case !found:
 	case len(l.ids) == 1:
 		delete(ls.byRoute, route)
 	case i == 0:
-		l.ids, l.hasMoved, l.tendAt, ls.tendAt = l.ids[1:], true, time.Now(), time.Now()
+		l.ids, l.hasMoved, l.trials = l.ids[1:], true, trials{nextTrialAt: time.Now(), hasUntried: true}
+		ls.tendBy(l, time.Now())
 	default:
 		l.ids = slices.Delete(l.ids, i, i+1)
 	}
@@ -121,24 +150,26 @@ func (s *sender) updateLine(d *delivery) {
 	}
 	d.hasUpdatedLine = true
 	if !d.holdsRoute {
-		if l := s.lines.of(d); l != nil && s.lines.leave(d.route(), d.ID) && d.outcome == confirmed {
+		if l := s.lines.of(d); l != nil && s.lines.leave(s.lines.routeOf(d), d.ID) && d.outcome == confirmed {
 			l.failures, l.pause = 0, 0
 			l.confirmed++
 		}
 		return
 	}
+	s.lines.adaptScope(d)
 	l := s.lines.join(d)
 	l.err, l.confirmed = d.err, 0
 	switch pause := max(2*l.pause, firstPause); {
 	case l.ahead(d) > 0: // it was already on its way
 	case d.outcome == refused && pause < s.routes.backoff.Step(1):
 		l.hasMoved = l.pause == 0
-		l.pause, d.pause, l.tendAt = pause, pause, time.Now().Add(pause)
+		l.pause, d.pause = pause, pause
+		s.lines.tendBy(l, time.Now().Add(pause))
 	default:
 		l.failures++
-		l.hasMoved, l.tendAt = false, time.Now().Add(s.routes.backoff.Step(l.failures))
+		l.hasMoved, l.needsTrials = false, d.outcome == returned && s.lines.mayTry(d)
+		s.lines.tendBy(l, time.Now().Add(s.routes.backoff.Step(l.failures)))
 	}
-	s.lines.tendAt = clock.EarliestSet(s.lines.tendAt, l.tendAt)
 }
 
 // probeEnded returns how long a message that has failed as a probe still has to wait for its next attempt.
@@ -182,7 +213,15 @@ func (s *sender) tendLines(ctx context.Context) {
 			for _, id := range front {
 				fronts[id] = route
 			}
-			l.hasMoved, l.tendAt = false, now.Add(s.routes.backoff.Step(max(l.failures, 1)))
+			if l.needsTrials {
+				l.pickTrial()
+				for id := range l.onTrial {
+					fronts[id] = route
+				}
+				l.nextTrialAt = now.Add(s.routes.backoff.Step(1))
+			}
+			l.hasMoved = false
+			s.lines.tendBy(l, now.Add(s.routes.backoff.Step(max(l.failures, 1))))
 		}
 		s.lines.tendAt = clock.EarliestSet(s.lines.tendAt, l.tendAt)
 	}
@@ -229,8 +268,13 @@ func (s *sender) makeDue(ctx context.Context, fronts map[int64]routeID) error {
 // rebuildLines finds the messages that an earlier publisher has retried or postponed. If one has failed for its own
 // reason, it leaves its line as soon as it has been tried again.
 func (s *sender) rebuildLines() error {
-	s.lines = lines{}
-	found := map[routeID][]int64{}
+	s.lines = newLines()
+	type waiting struct {
+		id int64
+		address
+	}
+	var found []waiting
+	missing, named := map[routeID]bool{}, map[routeID]bool{} // exchanges
 	for before := int64(0); ; {
 		page, err := s.retrying(before)
 		if err != nil {
@@ -243,8 +287,12 @@ func (s *sender) rebuildLines() error {
 			var bytes int
 			if _, err := fmt.Sscanf(d.err.Error(), tooLargeForQueue, &bytes); err == nil {
 				s.routes.queueLimits.learn(d.route(), bytes)
-			} else {
-				found[d.route()] = append(found[d.route()], d.ID)
+				continue
+			}
+			a := d.address()
+			found, named[a[byExchange]] = append(found, waiting{d.ID, a}), d.exchange != ""
+			if strings.Contains(d.err.Error(), "NOT_FOUND - no exchange") {
+				missing[a[byExchange]] = true
 			}
 		}
 		if len(page) < batchSize {
@@ -252,10 +300,13 @@ func (s *sender) rebuildLines() error {
 		}
 		before = page[len(page)-1].ID
 	}
-	s.lines.byRoute = make(map[routeID]*line, len(found))
-	for route, ids := range found {
-		slices.Sort(ids)
-		s.lines.byRoute[route] = &line{ids: ids, tendAt: time.Now(), pause: longestRouteWait}
+	for _, w := range slices.Backward(found) {
+		exchange, route := w.address[byExchange], w.address[byKey]
+		if missing[exchange] {
+			route = exchange
+		}
+		l := s.lines.add(route, w.id, w.address)
+		l.pause, l.needsTrials = longestRouteWait, named[exchange] && !missing[exchange]
 	}
 	return nil
 }

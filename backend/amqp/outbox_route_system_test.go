@@ -384,3 +384,88 @@ func TestOutboxKeepsTheOrderOfAFullQueue(t *testing.T) {
 		s.want(bodies...)
 	})
 }
+
+// publishWith publishes a mandatory message whose body and request-id are its number.
+func (s *shop) publishWith(exchange, key, kind string, n int) {
+	s.Helper()
+	message := text(strconv.Itoa(n))
+	message.Headers = amqp091.Table{"kind": kind, "request-id": strconv.Itoa(n)}
+	wantNoError(s, s.PublishNow(s.Context(), exchange, key, true, false, message))
+}
+
+func TestOutboxGoesPastHeadersThatNoQueueTakes(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"", "order"} {
+		t.Run("key "+key, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t, services.RabbitMQ(t), stores.SQLite(t, shared))
+			s.neverGiveUp()
+			s.consumeMails()
+			wantNoError(s, s.channel.ExchangeDeclare("kinds", "headers", true, false, false, false, nil))
+			wantNoError(s, s.channel.QueueBind("mails", "", "kinds", false, amqp091.Table{"kind": "good"}))
+			stop := s.run(s.Outbox)
+			for round := range 2 {
+				s.publishWith("kinds", key, "typo", -1-round)
+				s.awaitTried(11*round + 1)
+				for i := range 10 {
+					s.publishWith("kinds", key, "good", 10*round+i)
+				}
+				s.wantNumbers(10*round, 10*round+10)
+				stop()
+				outbox := s.newOutbox(s.open())
+				stop = s.run(outbox)
+			}
+		})
+	}
+}
+
+// The route is mended while no process publishes, so that no message is on its way at that moment.
+func TestOutboxKeepsTheOrderOfMessagesWithDifferentHeaders(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		hasExchange bool
+		key         func(int) string
+	}{
+		"no exchange":             {false, func(int) string { return "" }},
+		"no exchange, many keys":  {false, strconv.Itoa},
+		"no queue":                {true, func(int) string { return "order" }},
+		"no queue, without a key": {true, func(int) string { return "" }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t, services.RabbitMQ(t), stores.SQLite(t, shared))
+			s.neverGiveUp()
+			s.store.Info().Registry.Receiver("waybill.rabbitmq").Backoff = waybill.Backoff{Base: time.Hour, Max: time.Hour}
+			declare := func() { wantNoError(s, s.channel.ExchangeDeclare("late", "fanout", true, false, false, false, nil)) }
+			if c.hasExchange {
+				declare()
+			}
+			stop := s.run(s.Outbox)
+			for i := range 10 {
+				s.publishWith("late", c.key(i), "good", i)
+				s.awaitTried(i + 1)
+			}
+			stop()
+			declare()
+			s.consumeMails()
+			wantNoError(s, s.channel.QueueBind("mails", "", "late", false, nil))
+			s.publishWith("late", c.key(10), "good", 10)
+			s.run(s.newOutbox(s.open()))
+			s.wantNumbers(0, 11)
+		})
+	}
+}
+
+func TestOutboxSeparatesTheRoutesOfAnExchangeThatWasMissing(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, services.RabbitMQ(t), stores.SQLite(t, shared))
+	s.neverGiveUp()
+	s.consumeMails()
+	s.run(s.Outbox)
+	s.publishNumbers("late", "unbound", true, 100, 103)
+	s.publishNumbers("late", "mails", true, 0, 10)
+	s.awaitTried(13)
+	wantNoError(s, s.channel.ExchangeDeclare("late", "direct", true, false, false, false, nil))
+	wantNoError(s, s.channel.QueueBind("mails", "mails", "late", false, nil))
+	s.wantNumbers(0, 10)
+}
