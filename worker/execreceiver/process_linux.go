@@ -2,9 +2,11 @@ package execreceiver
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -134,6 +136,31 @@ func zombies() (pids []int) {
 		}
 	}
 	return pids
+}
+
+// isUnused reports whether it is certain that no process, group or session has the id. That saves listing all processes
+// of the host. Linux keeps an id allocated while any of the three uses it, and F_SETOWN accepts exactly those ids.
+func isUnused(id int) bool { return setOwnSeesSessions() && errors.Is(setOwnToGroup(id), unix.ESRCH) }
+
+// setOwnSeesSessions is false where Linux is only emulated, and F_SETOWN insists on a real process group. It tries the id
+// of a thread, which is in use, but not by a group.
+var setOwnSeesSessions = sync.OnceValue(func() bool {
+	threads, _ := os.ReadDir("/proc/self/task")
+	return slices.ContainsFunc(threads, func(thread os.DirEntry) bool {
+		id, err := strconv.Atoi(thread.Name())
+		return err == nil && id != os.Getpid() && setOwnToGroup(id) == nil
+	})
+})
+
+// setOwnToGroup has no effect, because its descriptor never sends a signal.
+func setOwnToGroup(id int) error {
+	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	_, err = unix.FcntlInt(uintptr(fd), unix.F_SETOWN, -id)
+	return err
 }
 
 func processIDs() (ids []int) {

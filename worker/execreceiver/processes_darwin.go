@@ -11,3 +11,6 @@ func processIDs() (ids []int) {
 	}
 	return ids
 }
+
+// isUnused can't tell on this system.
+func isUnused(int) bool { return false }

@@ -81,6 +81,9 @@ func isInSession(id int, leader *os.Process) bool {
 // A member can start another one after the processes were listed, and end or leave before it is examined. So an empty
 // result only counts once a further list has no new process that could have been such a member.
 func membersOf(leader *os.Process) (running, zombies []int) {
+	if isUnused(leader.Pid) { // as after most runs
+		return nil, nil
+	}
 	seen := map[int]bool{}
 	for again := true; again && len(running) == 0; {
 		again = false
