@@ -140,6 +140,9 @@ func TestRunThatEndsBeforeItsChild(t *testing.T) {
 		if !errors.Is(err, cause) || waybill.IsPermanent(err) != final {
 			t.Errorf("after %q, the run returned %v, which is permanent: %t", cause, err, waybill.IsPermanent(err))
 		}
+		if final && !strings.Contains(errorText(err), "its own work is done") {
+			t.Errorf("the error doesn't warn against a retry: %v", err)
+		}
 		gone(t, dir, "child")
 	}
 }
@@ -195,7 +198,10 @@ func TestDaemonCanWriteAfterTheRun(t *testing.T) {
 // The changelog recommends this trap.
 func TestScriptCanEndItsHelpers(t *testing.T) {
 	t.Parallel()
-	const script = `trap 'trap "" TERM; kill 0' EXIT; (sleep 6000 & echo $! >ready; wait) & ` + untilReady
+	const script = `set -e; timeout 6000 sh -c 'echo $$ >ready; exec sleep 6000' &
+		helper=$!; trap 'kill $helper 2>/dev/null || true' EXIT
+		` + untilReady + `setsid sh -c 'until [ -e ended ] || [ ! -e ready ]; do sleep 0.01; done; echo 1 >done' &
+		`
 	for _, program := range []string{"sh", "bash"} {
 		for exit, want := range map[string]string{"exit 0": "", "exit 3": program + " exited with code 3"} {
 			config := shell(t, script+exit)
@@ -204,6 +210,12 @@ func TestScriptCanEndItsHelpers(t *testing.T) {
 				t.Errorf("%s, %s: the run returned %q, want %q", program, exit, got, want)
 			}
 			gone(t, config.Dir, "ready")
+			if err := os.WriteFile(filepath.Join(config.Dir, "ended"), nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if want == "" { // a failure kills whatever hasn't left the session yet
+				until(t, "the daemon has outlived the run", func() bool { return exists(config.Dir, "done") })
+			}
 		}
 	}
 }
