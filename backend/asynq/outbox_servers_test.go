@@ -79,7 +79,7 @@ func TestQuietOutboxSendsNothingToAServerWithoutHandler(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := startQuietProgram(t)
 		p.startOther(p.queue)
-		time.Sleep(35 * time.Second)
+		time.Sleep(45 * time.Second) // the look after 30 s can come just before the heartbeat of the same instant
 		for range 10 {
 			p.enqueue(hibiken.NewTask("mail", nil))
 		}
