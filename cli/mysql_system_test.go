@@ -48,9 +48,10 @@ func TestCommandsOnMySQL(t *testing.T) {
 			b.mentions("are up to date", "migrate", "--status")
 			b.mentions("2 deliveries", "fire", "order.placed", "--payload", `{"id":7}`)
 
-			admin, dashboard := closedPort(t), closedPort(t)
+			admin := closedPort(t)
 			log, stop := b.start("run", "--admin", admin, "--log-level", "debug")
-			uiLog, _ := b.start("ui", "--listen", dashboard, "--log-level", "debug")
+			uiLog, _ := b.start("ui", "--listen", "127.0.0.1:0", "--log-level", "debug")
+			dashboard := dashboardAddress(t, uiLog)
 			poll.Until(t, "the failure", func() bool { return strings.Contains(b.run("status").out, "bridge retry") })
 			shown := awaitPage(t, admin+"/metrics", `receiver="bad"`) + awaitPage(t, dashboard, "bad")
 			for _, page := range []string{

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -104,4 +105,12 @@ func TestDashboardWithoutUsersNeedsItsLink(t *testing.T) {
 			t.Errorf("%q gets %s, want %d", path, response.Status, want)
 		}
 	}
+}
+
+// dashboardAddress waits for the link that a command prints, and returns it without the scheme.
+func dashboardAddress(t *testing.T, stderr fmt.Stringer) string {
+	t.Helper()
+	link := regexp.MustCompile(`the dashboard is at http://(\S+)\n`)
+	poll.Until(t, "the link", func() bool { return link.MatchString(stderr.String()) })
+	return link.FindStringSubmatch(stderr.String())[1]
 }

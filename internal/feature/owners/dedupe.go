@@ -41,7 +41,8 @@ func (r *Records) Earlier(ctx context.Context, db sqldb.Tables, service string, 
 	for _, key := range keys {
 		all = append(all, r.OwnKey(&waybill.Plan{DedupeKey: key, Service: service}))
 	}
-	uses, err := sqldb.Find(ctx, db, "find the events with the dedupe keys", ScanKeyUse, feature.SQL(db).keyUses, named.Args{"keys": all})
+	uses, err := sqldb.Find(ctx, db, "find the events with the dedupe keys", ScanKeyUse,
+		feature.SQL(db).keyUses, named.Args{"keys": all})
 	earlier := map[string]KeyUse{}
 	for _, key := range keys {
 		if _, use := r.KeyToStore(&waybill.Plan{DedupeKey: key, Service: service}, uses); use.Event != 0 {

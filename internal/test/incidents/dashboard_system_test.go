@@ -189,7 +189,7 @@ func seesSame(user web.User, shown, want ops.Problem) bool {
 }
 
 // quoteUnrecordedEvents are the problems whose errors are hidden whole, because there is no event to compare them with.
-var quoteUnrecordedEvents = []string{"batch_overdue", "housekeeping_failing", "schedule_failing"}
+var quoteUnrecordedEvents = []string{"batch_overdue", "housekeeping_failing", "inbox_stuck", "schedule_failing"}
 
 var spans = regexp.MustCompile(`( ?\d[\d.,]* ?(ms|min|s|m|h|days?|d)\b)+`)
 

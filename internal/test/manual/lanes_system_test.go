@@ -77,7 +77,7 @@ receivers:
 	running := map[string]*process.Process{} // by role and lane
 	start := func(command, role, lane string) {
 		cmd := s.command("exec " + command)
-		if role == "worker" && lane == "mail" { // no other process needs the secret
+		if role != "relay" && lane == "mail" { // no other process needs the secret
 			cmd.Env = append([]string{"MAIL_TOKEN=a-secret"}, cmd.Env...)
 		}
 		p, err := process.Start(cmd)
@@ -85,7 +85,7 @@ receivers:
 		t.Cleanup(p.Kill)
 		running[role+" "+lane] = p
 	}
-	for _, line := range regexp.MustCompile(`(?m)^    (bridge (\w+) --lane (\w+).*) &$`).FindAllStringSubmatch(section, -1) {
+	for _, line := range regexp.MustCompile(`(?m)^    (bridge (relay|worker) --lane (\w+).*) &$`).FindAllStringSubmatch(section, -1) {
 		start(line[1], line[2], line[3])
 	}
 	if len(running) != 4 {
@@ -111,4 +111,14 @@ receivers:
 
 	start("bridge relay --all-lanes", "relay", "all")
 	poll.Until(t, "a relay for all lanes serves the separate worker", func() bool { return has("mail", "2") })
+
+	for _, p := range running {
+		p.Signal(syscall.SIGTERM)
+		p.Wait(time.Minute)
+	}
+	for _, line := range regexp.MustCompile(`(?m)^    (bridge run --lane (\w+).*) &$`).FindAllStringSubmatch(section, -1) {
+		start(line[1], "run", line[2])
+	}
+	s.run("bridge fire order.placed --payload 3")
+	poll.Until(t, "one process for each lane is enough", func() bool { return has("stock", "3") && has("mail", "3") })
 }
