@@ -60,9 +60,18 @@ checks=inherit,-U1000
 
 # Go ignores the build constraints of files that are named. That checks the fallbacks for other systems without
 # compiling all the dependencies for those systems.
-for package in $(unseen | sed -n 's|/[^/]*_other\.go$||p' | sort -u); do
-	echo "lint ./$package/ for other systems"
-	check . $(GOOS=windows "$go" list -f "{{range .GoFiles}}./$package/{{println .}}{{end}}" "./$package")
+files_for() { GOOS=$1 "$go" list -f "{{range .GoFiles}}./$2/{{println .}}{{end}}" "./$2"; }
+for system in windows freebsd; do
+	for package in $(unseen | sed -n 's|/[^/]*_other\.go$||p' | sort -u); do
+		echo "lint ./$package/ for $system"
+		check . $(files_for $system "$package")
+	done
+done
+
+# These files use calls that only macOS has, so they do need its dependencies.
+for package in $(unseen | sed -n 's|/[^/]*_darwin\.go$||p' | sort -u); do
+	echo "lint ./$package/ for macOS"
+	GOOS=darwin check . $(files_for darwin "$package")
 done
 
 for file in $(unseen); do
