@@ -48,6 +48,7 @@ type progress struct {
 	err       error // of the last failure, if this process has seen one
 	failures  int   // in a row
 	confirmed int   // since then; only that many may follow the first message in its batch, in case the route fails again
+	reach     int   // how many may be made due after a full queue has taken some; the rest would only be postponed again
 	hasMoved  bool  // the first message has left, so the next ones have to be made due
 	tendAt    time.Time
 	pause     time.Duration // the last one for a full queue, or 0 if a message has been confirmed since
@@ -158,6 +159,9 @@ func (s *sender) updateLine(d *delivery) {
 	}
 	s.lines.adaptScope(d)
 	l := s.lines.join(d)
+	if d.outcome == refused && l.ahead(d) == 0 {
+		l.reach = 2*l.confirmed + 2
+	}
 	l.err, l.confirmed = d.err, 0
 	switch pause := max(2*l.pause, firstPause); {
 	case l.ahead(d) > 0: // it was already on its way
@@ -208,7 +212,7 @@ func (s *sender) tendLines(ctx context.Context) {
 		case !now.Before(l.tendAt) && len(fronts) < batchSize:
 			front := l.ids[:1]
 			if l.hasMoved {
-				front = l.ids[:min(len(l.ids), leastFront+l.confirmed, batchSize)]
+				front = l.ids[:min(len(l.ids), min(cmp.Or(l.reach, leastFront), leastFront)+l.confirmed, batchSize)]
 			}
 			for _, id := range front {
 				fronts[id] = route
