@@ -21,9 +21,10 @@ import (
 // subscribes until an operator has ended it, even after a restart.
 //
 // If the client library can't parse a message, it closes the connection, so the messages before that one can't be
-// acknowledged any more. The Inbox counts them, and fetches exactly that many. Taking them one by one would fetch the bad
-// message too, and a quorum queue would then put it behind the others that it has got back, where nobody finds it. The
-// library can drop messages when it closes, so the Inbox then subscribes again and reads slowly, to see whether any are left.
+// acknowledged any more. The replica that has written the pause then sweeps them up, once it is the only consumer. It
+// subscribes again to count them, reading slowly because the library can drop messages when it closes, and then fetches
+// exactly that many. Taking them one by one would fetch the bad message too, and a quorum queue would then put it behind
+// the others that it has got back, where nobody finds it.
 
 // barrierError says why the next message can't be taken, and what to do.
 type barrierError struct {
@@ -59,7 +60,7 @@ func (r *inboxReader) asBarrier(err error) error {
 }
 
 // maxSweeps limits the deliveries that a message which can't be parsed uses up.
-const maxSweeps = 3
+const maxSweeps = 4
 
 // pausedBy and a number of bytes are the author of a pause that a higher MaxMessageSize can end.
 const pausedBy = "an inbox with MaxMessageSize "
@@ -69,8 +70,9 @@ type barrier struct {
 	unrecorded *barrierError // until the pause is written
 	isOutgrown bool          // the pause is that of a replica with a lower MaxMessageSize
 
-	sweeps  int // how often it has fetched earlier messages; while that is above 0, the pause doesn't apply to this replica
-	toFetch int // the next subscription only takes that many messages; 0 is no limit
+	sweeps  int  // how often it has met the message; while that is above 0, the pause doesn't apply to this replica
+	isFinal bool // toFetch covers all earlier messages
+	toFetch int  // the next subscription only takes that many messages; 0 is no limit
 }
 
 // note reports whether err is about a message that is in the way.
@@ -79,9 +81,13 @@ func (b *barrier) note(err error) bool {
 	if !ok {
 		return false
 	}
-	b.unrecorded, b.toFetch = &found, found.earlier
-	if b.sweeps++; (found.earlier == 0 && !found.mayHaveMore) || b.sweeps > maxSweeps {
+	switch {
+	case b.sweeps == 0:
+		b.unrecorded = &found // its count is of no use, because other replicas may still be reading
+	case b.toFetch > 0 || b.sweeps >= maxSweeps || (found.earlier == 0 && !found.mayHaveMore):
 		b.sweeps, b.toFetch = 0, 0
+	default:
+		b.sweeps, b.toFetch, b.isFinal = b.sweeps+1, found.earlier, !found.mayHaveMore
 	}
 	return true
 }
@@ -97,26 +103,29 @@ func (r *inboxRun) recordBarrier(ctx context.Context) error {
 		return nil
 	}
 	request := store.PauseRequest{
-		Lane: waybill.DefaultLane, Receiver: r.readerName(), Replace: true,
-		By: "the inbox", Reason: stored.CleanText(b.unrecorded.Error()),
+		Lane: waybill.DefaultLane, Receiver: r.readerName(), Replace: b.isOutgrown,
+		By: "the inbox " + r.id, Reason: stored.CleanText(b.unrecorded.Error()),
 	}
 	if b.unrecorded.isAboveLimit {
 		request.By = pausedBy + strconv.Itoa(r.largest)
 	}
-	_, err := r.store.Pause(ctx, request)
+	pause, err := r.store.Pause(ctx, request)
 	if err != nil {
 		return fmt.Errorf("%v (the other replicas don't know that yet: %w)", b.unrecorded, err)
+	}
+	if found := b.unrecorded; pause.By == request.By && (found.earlier > 0 || found.mayHaveMore) {
+		b.sweeps = 1
 	}
 	b.unrecorded = nil
 	return nil
 }
 
 // checkBarrier returns an error unless the Inbox may subscribe.
-func (r *inboxRun) checkBarrier(ctx context.Context) error {
-	if err := r.recordBarrier(ctx); err != nil || r.barrier.sweeps > 0 {
-		return err
+func (r *inboxRun) checkBarrier(ctx context.Context, st store.Store) error {
+	if r.barrier.sweeps > 0 {
+		return nil
 	}
-	pauses, err := r.store.Pauses(ctx)
+	pauses, err := st.Pauses(ctx)
 	if err != nil && !sqldb.IsDenied(err) {
 		return fmt.Errorf("wait for the database: %w", err)
 	}

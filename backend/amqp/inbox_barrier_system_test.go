@@ -15,6 +15,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -29,6 +30,14 @@ func anonymous(messages []amqp091.Publishing) []amqp091.Publishing {
 		messages[n].MessageId = ""
 	}
 	return messages
+}
+
+func unparsable() amqp091.Publishing {
+	nested := amqp091.Table{}
+	for range 40 {
+		nested = amqp091.Table{"inner": nested}
+	}
+	return amqp091.Publishing{Headers: nested}
 }
 
 func padded(message amqp091.Publishing, size int) amqp091.Publishing {
@@ -80,16 +89,12 @@ func TestInboxStoresLargeMessagesWithin256MB(t *testing.T) {
 
 func TestInboxStopsAtAMessageThatItCannotTake(t *testing.T) {
 	t.Parallel()
-	nested := amqp091.Table{}
-	for range 40 {
-		nested = amqp091.Table{"inner": nested}
-	}
 	for _, queueType := range []string{"quorum", "classic"} {
 		for name, c := range map[string]struct {
 			message amqp091.Publishing
 			reason  string
 		}{
-			"unparsable":     {amqp091.Publishing{Headers: nested}, "can't parse the headers"},
+			"unparsable":     {unparsable(), "can't parse the headers"},
 			"just too large": {padded(orderMessage("", 0), 100_001), "raise InboxOptions.MaxMessageSize"},
 			"far too large":  {padded(orderMessage("", 0), 8<<20), "raise InboxOptions.MaxMessageSize"},
 		} {
@@ -119,6 +124,23 @@ func TestInboxStopsAtAMessageThatItCannotTake(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestReplicasStoreNothingBeyondAMessageThatCannotBeParsed(t *testing.T) {
+	b := postgresBilling(t)
+	b.declare("mixed", amqp091.Table{"x-queue-type": "quorum", "x-delivery-limit": 20})
+	b.publish("mixed", slices.Concat(orderMessages(1, 161), []amqp091.Publishing{unparsable()}, orderMessages(162, 400))...)
+	var replicas []*amqp.Inbox
+	for range 3 {
+		replicas = append(replicas, b.inbox(b.open(inOrder), "mixed", toOrder))
+	}
+	for _, replica := range replicas {
+		replica.SetTick(20 * time.Millisecond)
+		b.start(replica.Run)
+	}
+	b.wantOrders(span(1, 161)...)
+	b.awaitWaiting("mixed", 240)
+	b.wantOrders(span(1, 161)...)
 }
 
 func TestAHigherMaxMessageSizeGetsPastTheMessage(t *testing.T) {

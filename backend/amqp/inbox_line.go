@@ -67,6 +67,12 @@ func (r *inboxRun) advanceLine(ctx context.Context, mayGoOn func() bool) {
 	}
 }
 
+// advanceLineAfresh is for a replica that isn't subscribed, and so doesn't know what others have added.
+func (r *inboxRun) advanceLineAfresh(ctx context.Context) {
+	r.line = inboxLine{isOpen: true}
+	r.advanceLine(ctx, func() bool { return true })
+}
+
 // reportReading is for a subscription that can store messages.
 func (r *inboxRun) reportReading() {
 	if err := r.line.err; err != nil {

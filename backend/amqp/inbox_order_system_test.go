@@ -256,3 +256,24 @@ func TestAMessageThatCrashesTheProcessTakesNoOtherWithIt(t *testing.T) {
 		t.Errorf("%d crashes, and %d messages kept; want 10 before it is set aside, one after that, and the message", n, kept)
 	}
 }
+
+func TestACrashInTheLineUsesUpNoDeliveries(t *testing.T) {
+	b := postgresBilling(t)
+	b.publish("orders", orderMessage("1", 1))
+	stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, func(amqp091.Delivery) (any, error) { return nil, errors.New("a bug") }).Run)
+	b.awaitCount(1, inLine)
+	b.wantSettled(stop)
+	b.publish("orders", orderMessages(2, 10)...)
+	crashing := b.orderedInbox(b.open(inOrder), time.Hour, func(amqp091.Delivery) (any, error) {
+		runtime.Goexit()
+		return nil, nil
+	})
+	for range 5 {
+		var process sync.WaitGroup
+		process.Go(func() { _ = crashing.Run(t.Context()) })
+		process.Wait()
+	}
+	b.log.Want(t, 1, logReading)
+	b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.wantOrders(span(1, 10)...)
+}

@@ -57,7 +57,7 @@ func (i *Inbox) Run(ctx context.Context) error {
 		if isBarrier {
 			i.log.ErrorContext(ctx, "the inbox can't take the next message", "error", err)
 			r.report(inboxes.Failing, err)
-			_ = r.recordBarrier(lingering) // checkBarrier tries again
+			_ = r.recordBarrier(lingering) // serve tries again
 		}
 		goesOn := isBarrier || errors.Is(err, errResubscribe)
 		switch {
@@ -71,8 +71,7 @@ func (i *Inbox) Run(ctx context.Context) error {
 		r.report(inboxes.Failing, err)
 		i.quiet.WarnContext(ctx, "the inbox isn't reading its queue, trying again", "error", err)
 		if isReading, err := r.isReplicaReading(ctx); !isReading && err == nil { // what is stored doesn't need RabbitMQ
-			r.line = inboxLine{isOpen: true}
-			r.advanceLine(ctx, func() bool { return true })
+			r.advanceLineAfresh(ctx)
 		}
 		clock.Sleep(ctx, retryWait(failures))
 	}
@@ -104,7 +103,10 @@ var errResubscribe = errors.New("the inbox has to subscribe again")
 
 // serve reads the queue until ctx ends or something fails.
 func (r *inboxRun) serve(ctx context.Context) error {
-	if err := r.checkBarrier(ctx); err != nil {
+	if err := r.recordBarrier(ctx); err != nil {
+		return err
+	}
+	if err := r.checkBarrier(ctx, r.store); err != nil {
 		return err
 	}
 	if err := r.probe(ctx); err != nil {
@@ -117,7 +119,7 @@ func (r *inboxRun) serve(ctx context.Context) error {
 	defer s.close()
 	defer s.socket.intake.abandon()
 	reader := &inboxReader{inboxRun: r, session: s, isAlone: r.isOrdered("")}
-	if reader.isAlone {
+	if reader.isAlone || r.barrier.sweeps > 0 {
 		err = reader.subscribeAlone(ctx)
 	} else {
 		err = reader.subscribe(ctx)
@@ -188,10 +190,12 @@ func (r *inboxReader) trySubscribeAlone(ctx context.Context) error {
 			return errors.Join(err, errTaken)
 		}
 	}
-	if err := r.checkBarrier(ctx); err != nil {
-		return err
-	}
-	return r.rehearse(ctx, r.marker("lock"), func() error {
+	// If a message in the line crashes the process, that mustn't use up the deliveries of those in RabbitMQ.
+	r.advanceLineAfresh(ctx)
+	return r.rehearse(ctx, r.marker("lock"), func(in store.Store) error {
+		if err := r.checkBarrier(ctx, in); err != nil {
+			return err
+		}
 		ctx, cancel := withTimeout(ctx, lockedFor)
 		defer cancel()
 		if _, err := r.inspect(ctx); err != nil {

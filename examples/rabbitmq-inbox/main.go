@@ -56,7 +56,7 @@ func book(ctx context.Context, tx pgx.Tx, payment Payment) error {
 	return waybillamqp.OutboxFrom(ctx).PublishWithContext(ctx, "", "booked", false, false, booked)
 }
 
-func declare() *waybill.Registry {
+func newRegistry() *waybill.Registry {
 	reg := waybill.NewRegistry("ledger")
 	waybill.Declare[Payment](reg, "payment.made")
 	waybill.Declare[InstantPayment](reg, "payment.made-instantly")
@@ -86,7 +86,7 @@ func serve(ctx context.Context, st store.Store, url string) error {
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	st, err := postgres.NewFromURL(os.Getenv("DATABASE_URL"), declare())
+	st, err := postgres.NewFromURL(os.Getenv("DATABASE_URL"), newRegistry())
 	if err != nil {
 		log.Fatal(err)
 	}
