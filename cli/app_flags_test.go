@@ -351,7 +351,7 @@ func TestEmptyValues(t *testing.T) {
 		b := setup(t, oneReceiver)
 		for line, want := range map[string]string{
 			"fire x --payload 1 --dedupe-key=":     "--dedupe-key",
-			"fire x --payload 1 --correlation-id=": "--correlation-id",
+			"fire x --payload 1 --correlation-id=": "",
 			"resume mail --receiver=":              "--receiver",
 			"relay --once --worker-id=":            "", // overrides its variable
 		} {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"slices"
@@ -69,7 +70,7 @@ func checkEmptyValues(cmd *cobra.Command) (refusal error) {
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 		overrides := flag.DefValue != "" || flag.Annotations[variables] != nil || cmd.Root().PersistentFlags().Lookup(flag.Name) != nil
 		empty := flag.Changed && flag.Value.Type() == "string" && flag.Value.String() == ""
-		isExempt := flag.Name == "payload" || flag.Name == "reason" // the first has its own error, and the second only informs
+		isExempt := slices.Contains([]string{"payload", "reason", "correlation-id"}, flag.Name) // the first has its own error
 		if empty && !overrides && !isExempt && cmd.Annotations[ofApplication] == "" {
 			refusal = usagef("--%s is empty: give a value, or remove the flag", flag.Name)
 		}
@@ -80,11 +81,11 @@ func checkEmptyValues(cmd *cobra.Command) (refusal error) {
 // checkDryRun refuses a variable that looks as if it prevented changes.
 func checkDryRun(cmd *cobra.Command) error {
 	const variable = variablePrefix + "DRY_RUN"
-	flag := cmd.Flags().Lookup("dry-run")
-	if flag == nil || flag.Changed || os.Getenv(variable) == "" || cmd.Annotations[ofApplication] != "" {
+	isOn, err := parse.Bool(cmp.Or(os.Getenv(variable), "false"))
+	if (err == nil && !isOn) || cmd.Flags().Changed("dry-run") || cmd.Annotations[ofApplication] != "" {
 		return nil
 	}
-	return usagef("there is no variable %s: unset it, or add --dry-run", variable)
+	return usagef("there is no variable %s: unset it, or add --dry-run if the command has that flag", variable)
 }
 
 func (a *app) warnOfURL(url string) {

@@ -37,7 +37,7 @@ func TestThereIsNoVariableForADryRun(t *testing.T) {
 		b := setup(t, oneReceiver)
 		b.fails(2, []string{"add --dry-run"}, "cancel", "--all")
 		b.succeeds("cancel", "--all", "--dry-run")
-		b.succeeds("list")
+		b.fails(2, []string{"unset it"}, "fire", "x", "--payload", "1")
 	})
 }
 

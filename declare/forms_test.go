@@ -75,6 +75,7 @@ func TestWarnings(t *testing.T) {
 		"event: 'order.#', exec: [echo]":                                             "as in order.*",
 		"event: x, exec: [echo]}\nevents: {x: {keep: 6m}":                            "180d",
 		"event: x, exec: [echo]}\nevents: {x: {keep: 6min}":                          "",
+		"event: ['Shop.Placed, Shop.Contracts'], exec: [echo]":                       "",
 		"event: order.*, exec: [echo]":                                               "",
 		"event: x, exec: [echo]}\nlanes: {default: {in_relay: on, queue: q}":         "has no queue",
 	} {
@@ -88,7 +89,7 @@ func TestWarnings(t *testing.T) {
 		if err != nil {
 			got += err.Error() + "\n"
 		}
-		isHarmless := slices.Contains([]string{"", "write ${NAME}", "inserted only in", "has no queue"}, want)
+		isHarmless := slices.Contains([]string{"", braces, "write ${NAME}", "inserted only in", "has no queue"}, want)
 		if (err == nil) != isHarmless || strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) || strings.Contains(strings.ToLower(got), "t0ps3cret") {
 			t.Errorf("%s: error %v, log %q; want %q", fields, err, got, want)
 		}

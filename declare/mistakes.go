@@ -35,11 +35,11 @@ var otherReference = regexp.MustCompile(`\$(?:env:|\()?([A-Za-z_]\w*)|%([A-Za-z_
 // likelyReference leaves out $filter of OData, and most dollar signs in passwords.
 var likelyReference = regexp.MustCompile(`(^|\W)(\$(env:|\()?|\{\{[ .]*)[A-Z][A-Z0-9_]+\b|%[A-Z_]{3,}%`)
 
-// checkOtherReferences names only a variable that is set, because other text can be a part of a secret.
-func (s *section) checkOtherReferences(name, text string) {
+// warnOfOtherReferences names only a variable that is set, because other text can be a part of a secret.
+func (s *section) warnOfOtherReferences(name, text string) {
 	for _, found := range otherReference.FindAllStringSubmatch(text, -1) {
 		if variable := cmp.Or(found[1:]...); len(variable) > 1 && os.Getenv(variable) != "" {
-			s.fail(name, "write ${%s} to insert the environment variable; if you mean the text itself, put it into a variable", variable)
+			s.warn(takenLiterally, name, "write ${"+variable+"} to insert the environment variable")
 			return
 		}
 	}
@@ -67,10 +67,12 @@ func (s *section) warnOfArguments(command []string) {
 // otherPattern matches lists, regular expressions and the wildcards of brokers and of SQL.
 var otherPattern = regexp.MustCompile(`[,|?^%]|(^|[./])[#>+]($|[./])|\\\.|\[.+\]`)
 
+// checkEventPattern accepts any name that is quoted inside a list.
 func (s *section) checkEventPattern(event string) {
-	if otherPattern.MatchString(event) {
+	isQuoted := func(item *yaml.Node) bool { return item.Value == event && item.Style != 0 }
+	if otherPattern.MatchString(event) && !slices.ContainsFunc(s.fields["event"].value.Content, isQuoted) {
 		s.fail("event", "write one name, a list as in [a, b], or a pattern with * as in order.*; "+
-			"a * also stands for a character such as , or | in a name")
+			"if this is one name, quote it inside a list, as in ['a, b']")
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -46,7 +45,7 @@ schedules:
 	}
 }
 
-func TestCronLineWithTwoMeaningsIsRefused(t *testing.T) {
+func TestCronLineWithTwoMeaningsWarns(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "r.yaml")
 	err := os.WriteFile(path, []byte(`schedules:
@@ -54,13 +53,15 @@ func TestCronLineWithTwoMeaningsIsRefused(t *testing.T) {
   - {name: both, event: x, cron: 0 0 */2 * 1&}
   - {name: weekly, event: x, cron: 47 6 * * 7}
 `), 0o600)
+	logger, log := logtest.New()
+	if err == nil {
+		err = declare.LoadWith(waybill.NewRegistry("shop"), path, declare.Options{Logger: logger})
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(declare.Load(waybill.NewRegistry("shop"), path))
-	if strings.Contains(got, "\n") || !strings.Contains(got, "r.yaml:2") || !strings.Contains(got, "'0 0 */2 * 1&'") {
-		t.Errorf("got %s, want only the first line refused, with its spellings", got)
-	}
+	log.Want(t, 1, "level=WARN")
+	log.Want(t, 1, "line=2", "'0 0 1-31/2 * 1'", "'0 0 */2 * 1&'")
 }
 
 func TestLastDayAndIntervalWithAStart(t *testing.T) {

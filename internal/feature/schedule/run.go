@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/cronspec"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/store"
@@ -91,6 +92,7 @@ func (r *Runner) Once(ctx context.Context) {
 
 // follow fires one schedule until ctx ends.
 func (r *Runner) follow(ctx context.Context, e *entry) {
+	e.logWarnings()
 	e.slots = r.working
 	for failures := 0; ctx.Err() == nil; {
 		again, err := e.fireIfOwn(ctx)
@@ -135,6 +137,17 @@ func (e *entry) fireIfOwn(ctx context.Context) (again time.Time, err error) {
 		return time.Now().Add(askAgain), nil
 	}
 	return e.fire(ctx)
+}
+
+// logWarnings is for schedules in Go code, because a registry has no log.
+func (e *entry) logWarnings() {
+	spec, err := cronspec.Parse(e.Spec)
+	if err != nil {
+		return // fire reports it
+	}
+	for _, reason := range spec.Warnings {
+		e.log.Warn(cronspec.OtherTimes, "spec", e.Spec, "reason", reason)
+	}
 }
 
 func (e *entry) logFailure(err error, attributes ...any) {
