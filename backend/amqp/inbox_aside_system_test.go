@@ -36,26 +36,29 @@ func TestRestartsDoNotUseUpTheDeliveryLimit(t *testing.T) {
 	b := postgresBilling(t)
 	b.declare("limited", amqp091.Table{"x-queue-type": "quorum", "x-delivery-limit": 20})
 	b.publish("limited", orderMessages(1, 50)...)
-	holder, tx := b.db.Begin(b.open(inOrder))
-	_, err := holder.FireAll(t.Context(), orderPlaced{}) // locks the key
-	wantNoError(t, err)
-	inbox := b.inbox(b.openAt(b.db.URL(), 2*time.Second, inOrder), "limited", toOrder)
-	inbox.SetTick(20 * time.Millisecond)
-	for range 10 {
+	restarts := 0
+	for ; len(b.log.Lines(logAside)) < 50 && restarts < 20; restarts++ {
 		ctx, stop := context.WithCancel(t.Context())
-		crashing := b.inbox(b.open(inOrder), "limited", func(message amqp091.Delivery) (any, error) {
+		inbox := b.inbox(b.open(), "limited", func(message amqp091.Delivery) (any, error) {
 			poll.Until(t, "it has got all messages", func() bool { return ctx.Err() != nil || b.state("limited").Messages == 0 })
 			stop()
 			return toOrder(message)
 		})
-		wantNoError(t, crashing.Run(ctx))
-		b.awaitWaiting("limited", 50)
+		ended := b.start(func(context.Context) error { return inbox.Run(ctx) })
+		poll.Until(t, "it stops or sets all aside", func() bool { return ctx.Err() != nil || len(b.log.Lines(logAside)) == 50 })
+		stop()
+		ended()
+		b.awaitWaiting("limited", 50-len(b.log.Lines(logAside)))
 	}
-	b.log.Want(t, 0, logAside)
-	b.start(inbox.Run)
-	b.awaitLog(50, logAside, "10 times")
-	wantNoError(t, tx.Rollback())
-	b.wantOrders(span(1, 50)...)
+	b.log.Want(t, 50, logAside, "10 times")
+	if restarts < 2 {
+		t.Errorf("it has set them aside after %d starts", restarts)
+	}
+
+	repaired := b.open()
+	b.inbox(repaired, "limited", toOrder)
+	b.deliver(repaired)
+	b.awaitCount(50, "history WHERE receiver = 'order.book'")
 }
 
 // A message that is moved back from a dead-letter queue can still have the header.

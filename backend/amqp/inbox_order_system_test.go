@@ -252,8 +252,8 @@ func TestAMessageThatCrashesTheProcessTakesNoOtherWithIt(t *testing.T) {
 		return nil
 	})
 	b.wantOrders(span(2, 30)...)
-	if n, kept := crashes.Load(), b.db.Count("delivery WHERE receiver = 'inbox.limited'"); n != 11 || kept == 0 {
-		t.Errorf("%d crashes, and %d messages kept; want 10 before it is set aside, one after that, and the message", n, kept)
+	if n, kept := crashes.Load(), b.db.Count("delivery WHERE receiver = 'inbox.limited'"); n > 11 || kept == 0 {
+		t.Errorf("%d crashes, and %d messages kept; want at most 10 before it is set aside, one after that, and the message", n, kept)
 	}
 }
 

@@ -148,7 +148,7 @@ var (
 
 const (
 	// lockedFor limits the requests under the lock, which in SQLite blocks all writers.
-	lockedFor = 2 * time.Second
+	lockedFor = 5 * time.Second
 	// ticksPerLook is how often a replica on standby checks who is reading.
 	ticksPerLook = 10
 )
