@@ -143,6 +143,19 @@ func TestReplicasStoreNothingBeyondAMessageThatCannotBeParsed(t *testing.T) {
 	b.wantOrders(span(1, 161)...)
 }
 
+func TestASweepDoesNotWaitForAnotherConsumer(t *testing.T) {
+	b := postgresBilling(t)
+	b.declare("shared", nil)
+	wantNoError(t, b.channel.Qos(1, 0, false))
+	_, err := b.channel.Consume("shared", "stalled", false, false, false, false, nil)
+	wantNoError(t, err)
+	b.publish("shared", orderMessage("held", 0), unparsable())
+	inbox := b.inbox(b.open(), "shared", toOrder)
+	inbox.SetTick(20 * time.Millisecond)
+	b.start(inbox.Run)
+	b.awaitLog(1, logStopped) // from then on, it notices a resume
+}
+
 func TestAHigherMaxMessageSizeGetsPastTheMessage(t *testing.T) {
 	b := postgresBilling(t)
 	b.publish("orders", orderMessage("1", 1), padded(orderMessage("2", 2), 2000), orderMessage("3", 3))

@@ -77,6 +77,7 @@ func TestInboxKeepsTheOrderOfAReceiverInAnotherProgram(t *testing.T) {
 		b.start(b.orderedInbox(b.db.Open(reg), time.Hour, toOrder).Run)
 	}
 	b.awaitLog(1, logStandby)
+	b.awaitLog(1, logReading)
 	b.log.Want(t, 1, logReading)
 }
 

@@ -151,14 +151,20 @@ const (
 	lockedFor = 5 * time.Second
 	// ticksPerLook is how often a replica on standby checks who is reading.
 	ticksPerLook = 10
+	// sweepTicks is how long the other replicas get to stop before a sweep.
+	sweepTicks = 15
 )
 
 // subscribeAlone waits until the queue has no other consumer, and then subscribes.
 func (r *inboxReader) subscribeAlone(ctx context.Context) error {
-	replicaSeen := time.Now()
+	began, replicaSeen := time.Now(), time.Now()
 	for ticks := 0; ; ticks++ {
 		if err := r.trySubscribeAlone(ctx); !errors.Is(err, errTaken) {
 			return err
+		}
+		if !r.isAlone && time.Since(began) > sweepTicks*r.times.tick { // a sweep mustn't wait for a consumer that stays
+			r.barrier.sweeps, r.barrier.toFetch = 0, 0
+			return errResubscribe
 		}
 		if ticks%ticksPerLook == 0 {
 			if isReading, err := r.isReplicaReading(ctx); isReading || err != nil {

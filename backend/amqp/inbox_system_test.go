@@ -97,7 +97,7 @@ func TestInboxLogsACopyThatWasPublishedAgain(t *testing.T) {
 	b.wantOrders(1, 0, 2)
 	b.publish("orders", orderMessage("lamp", 0), orderMessage("b", 3))
 	b.wantOrders(1, 0, 2, 3)
-	b.log.Want(t, 2, "skipped a message as a copy", "message.id=lamp")
+	b.awaitLog(2, "skipped a message as a copy", "message.id=lamp")
 }
 
 func TestMessageIDIsTheCorrelationID(t *testing.T) {
