@@ -198,7 +198,9 @@ func TestDaemonCanWriteAfterTheRun(t *testing.T) {
 // The changelog recommends this trap.
 func TestScriptCanEndItsHelpers(t *testing.T) {
 	t.Parallel()
-	const script = `set -e; timeout 6000 sh -c 'echo $$ >ready; exec sleep 6000' &
+	// Until timeout is asleep, it may not know its child's id, and would then exit without passing the signal on.
+	const script = `set -e; timeout 6000 sh -c 'until grep -q ") S " /proc/$PPID/stat; do sleep 0.01; done
+			echo $$ >ready; exec sleep 6000' &
 		helper=$!; trap 'kill $helper 2>/dev/null || true' EXIT
 		` + untilReady + `setsid sh -c 'until [ -e ended ] || [ ! -e ready ]; do sleep 0.01; done; echo 1 >done' &
 		`
