@@ -27,10 +27,10 @@ func TestIntendedExpiryIsOnlyAHint(t *testing.T) {
 		err   error
 		hint  string // empty for an alert
 	}{
-		"a rate per key":           {flow: &waybill.Flow{PerKey: every(10 * time.Second)}, users: 2, hint: "bridge limit"},
-		"one a minute per key":     {flow: &waybill.Flow{PerKey: every(time.Minute)}, users: 2, hint: "bridge limit"},
-		"a rate and a concurrency": {flow: &waybill.Flow{PerKey: waybill.Limit{Rate: 1, Per: time.Minute, Concurrency: 1}}, users: 2, hint: "bridge limit"},
-		"a rate in order":          {flow: &waybill.Flow{PerKey: every(10 * time.Second), Ordered: true}, users: 2, hint: "bridge limit"},
+		"a rate per key":           {flow: &waybill.Flow{PerKey: every(10 * time.Second)}, users: 2, hint: "bridge --namespace waybill limit"},
+		"one a minute per key":     {flow: &waybill.Flow{PerKey: every(time.Minute)}, users: 2, hint: "bridge --namespace waybill limit"},
+		"a rate and a concurrency": {flow: &waybill.Flow{PerKey: waybill.Limit{Rate: 1, Per: time.Minute, Concurrency: 1}}, users: 2, hint: "bridge --namespace waybill limit"},
+		"a rate in order":          {flow: &waybill.Flow{PerKey: every(10 * time.Second), Ordered: true}, users: 2, hint: "bridge --namespace waybill limit"},
 		"a snooze":                 {users: 1, err: snooze, hint: "snoozes them"},
 		"a long snooze":            {users: 1, err: waybill.Snooze(time.Hour), hint: "snoozes them"},
 

@@ -456,7 +456,7 @@ func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 		incident func(m *mailer)
 		want     string
 	}{
-		"too few slots": {takes: 6 * time.Second, want: "bridge size --live", incident: func(m *mailer) {
+		"too few slots": {takes: 6 * time.Second, want: "bridge --namespace waybill size --live", incident: func(m *mailer) {
 			m.fireEvery(gap, length, code)
 			lane, err := ops.Measure(m.Context(), m.st, nil, waybill.DefaultLane)
 			m.ok(err)
@@ -466,11 +466,11 @@ func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 			}
 		}},
 		"a limit": {
-			flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10, Per: time.Minute}}, want: "bridge limit",
+			flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10, Per: time.Minute}}, want: "bridge --namespace waybill limit",
 			incident: func(m *mailer) { m.fireEvery(gap, length, code) },
 		},
 		"a limit, between bursts": {
-			flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10, Per: time.Minute}}, want: "bridge limit", incident: bursts,
+			flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10, Per: time.Minute}}, want: "bridge --namespace waybill limit", incident: bursts,
 		},
 		"order, between bursts": {
 			takes: 6 * time.Second, want: "more distinct keys", incident: bursts,
@@ -480,9 +480,9 @@ func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 			takes: 6 * time.Second, want: "more distinct keys", incident: func(m *mailer) { m.fireEvery(gap, length, code) },
 			flow: &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(string) string { return "ann" })},
 		},
-		"too few slots, between bursts": {takes: 6 * time.Second, want: "bridge size --live", incident: bursts},
+		"too few slots, between bursts": {takes: 6 * time.Second, want: "bridge --namespace waybill size --live", incident: bursts},
 		"too few slots below a limit": {
-			takes: 7 * time.Second, flow: &waybill.Flow{Limit: waybill.Limit{Rate: 100, Per: time.Second}}, want: "bridge size --live",
+			takes: 7 * time.Second, flow: &waybill.Flow{Limit: waybill.Limit{Rate: 100, Per: time.Second}}, want: "bridge --namespace waybill size --live",
 			incident: func(m *mailer) { m.fireEvery(gap, length, code) },
 		},
 		"errors": {want: "535 wrong password", incident: func(m *mailer) { m.fireEvery(5*gap, length, mail("code", "refuse")) }},

@@ -65,8 +65,10 @@ func TestCancelCommand(t *testing.T) {
 would be cancelled: 1
 $ bridge cancel --event 1
 cancelled: 1
+to undo this: bridge retry --undo CANCEL
 $ bridge cancel 1 2 4 99
 cancelled: 2
+to undo this: bridge retry --undo CANCEL
 bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has finished
 exit status 1
 $ bridge cancel 1 2
@@ -80,15 +82,17 @@ $ bridge cancel --all --receiver crm
 cancelled: 0
 $ bridge cancel --all --limit 2
 cancelled: 2
+to undo this: bridge retry --undo CANCEL
 $ bridge cancel --all
 cancelled: 1
+to undo this: bridge retry --undo CANCEL
 $ bridge cancel --status failed --receiver crm --event 3
 cancelled: 1
 $ bridge cancel --status failed --receiver crm
 cancelled: 3
 $ bridge retry --receiver crm
 retried: 0
-$ bridge retry --status cancelled
+$ bridge retry --status cancelled --all
 retried: 10
 `)
 	})
@@ -126,6 +130,7 @@ func TestPruneCommand(t *testing.T) {
 		b := setupFailed(t, 5)
 		b.session(`$ bridge cancel --all
 cancelled: 5
+to undo this: bridge retry --undo CANCEL
 $ bridge prune
 pruned: 0
 $ bridge prune --older-than 1us --dry-run

@@ -140,17 +140,6 @@ func TestNamesMeanTheSameInEveryCommand(t *testing.T) {
 	})
 }
 
-func TestANumberIsAlwaysADelivery(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupTasks(t, "bulk", "1")
-		b.prints("queue bulk (mail)", "show", "1")
-		b.prints("queue bulk (resize)", "show", "task", "1")
-		b.prints("cancelled: 1\n", "cancel", "task", "1")
-		b.prints("cancelled at", "show", "2")
-	})
-}
-
 func TestTablesKeepTheirFieldsForAQueue(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -70,34 +70,39 @@ func (a *app) makeWayFor(own []*cobra.Command) {
 }
 
 // named rewrites the commands in a piece of advice, so that they work in this program, and on the same tables.
-func (a *app) named(text string) string {
-	return command.Rename(command.Move(text, a.moved), a.root.Name(), a.tableFlags()...)
+func (a *app) named(text string) string { return a.renamed(command.In(a.namespace, text)) }
+
+// renamed is named without adding the namespace. The store's URL can contain a password, so it gets a placeholder. If no
+// variable names a store, a command without --store just fails.
+func (a *app) renamed(text string) string {
+	program := escape.Shell(a.root.Name())
+	if a.overrides("store") {
+		program += " --store YOUR_DATABASE_URL"
+	}
+	return command.Rename(text, program, a.moved)
 }
 
-// tableFlags returns the flags without which an advised command would change other tables. If no variable names a store,
-// a command without --store just fails. The URL can contain a password, so it gets a placeholder.
-func (a *app) tableFlags() (flags []string) {
-	overrides := func(name string) bool {
-		flag := a.root.Flag(name)
-		if flag == nil || !flag.Changed {
-			return false
-		}
-		otherwise := cmp.Or(getenv(variableOf(flag)), flag.DefValue)
-		return otherwise != "" && otherwise != flag.Value.String()
+// overrides reports whether the same command would use another value without a global flag.
+func (a *app) overrides(name string) bool {
+	flag := a.root.Flag(name)
+	if flag == nil || !flag.Changed {
+		return false
 	}
-	if overrides("store") {
-		flags = append(flags, "--store", "YOUR_DATABASE_URL")
+	otherwise := cmp.Or(getenv(variableOf(flag)), flag.DefValue)
+	return otherwise != "" && otherwise != flag.Value.String()
+}
+
+// renameAll is renamed for the texts of a result of package ops, before it is printed as text or as JSON.
+func (a *app) renameAll(texts ...*string) {
+	for _, text := range texts {
+		*text = forPSQL(a.renamed(*text), a.store)
 	}
-	if overrides("namespace") {
-		flags = append(flags, "--namespace", escape.Shell(a.namespace))
-	}
-	return flags
 }
 
 var exampleCommand = regexp.MustCompile(`bridge [\w-]+`)
 
 // namedExample is named for a constant text, in which every "bridge" means the program.
 func (a *app) namedExample(text string) string {
-	text = exampleCommand.ReplaceAllStringFunc(text, func(line string) string { return command.Move(line, a.moved) })
+	text = exampleCommand.ReplaceAllStringFunc(text, func(line string) string { return command.Rename(line, "bridge", a.moved) })
 	return strings.ReplaceAll(text, "bridge", a.root.Name())
 }

@@ -62,7 +62,7 @@ func TestAdviceFollowsAReplacedCommand(t *testing.T) {
 		}
 		a := newApp("shop", waybill.NewRegistry("shop"), Command{Name: "run"}, Command{Name: "waybill"})
 		const want = "shop running && shop waybill-builtin run --lane 'a bridge run'"
-		if got := a.named("bridge running && bridge run --lane 'a bridge run'"); got != want {
+		if got := a.renamed("bridge running && bridge run --lane 'a bridge run'"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

@@ -52,7 +52,7 @@ func TestRelayOnce(t *testing.T) {
 		b := setup(t, oneReceiver)
 		b.fire(7)
 		for _, step := range []struct{ args, want string }{
-			{"", "nothing is due\n"}, // the default lane
+			{"", "nothing is due in the lane default\n"},
 			{"--lane mail --limit 3", "enqueued: 3\n"},
 			{"--lane mail --limit 1", "enqueued: 1\n"},
 			{"--all-lanes --batch-size 2", "enqueued: 3\n"},

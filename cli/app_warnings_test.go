@@ -66,7 +66,7 @@ func TestRetryWarnsOfNowWithASettledStatus(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
 		for status, want := range map[string]bool{"failed": true, "cancelled": true, "pending": false, "retrying": false} {
-			if got := b.succeeds("retry", "--now", "--status", status).err; strings.Contains(got, "--now") != want {
+			if got := b.succeeds("retry", "--all", "--now", "--status", status).err; strings.Contains(got, "--now") != want {
 				t.Errorf("--status %s logs %q, want a warning: %t", status, got, want)
 			}
 		}

@@ -105,7 +105,7 @@ func TestRepairTheFailuresOfOneBatch(t *testing.T) {
 		b.reports("import 1 1", "errors", "--batch", "1")
 		b.reports(`"batch": 2`, "list", "--batch", "2", "--json")
 		b.reports("part of batch 1", "show", strings.Fields(strings.Split(b.succeeds("list", "--batch", "1").out, "\n")[1])[0])
-		b.reports("retried: 1", "retry", "--batch", "1")
+		b.reports("retried: 1", "retry", "--batch", "1", "--handled")
 		b.reports("no failed members are left to retry: they have been retried, dismissed or pruned", "batches", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "2", "--status", "failed")

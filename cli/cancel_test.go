@@ -52,7 +52,7 @@ func TestCommandsSayWhatHappensToARun(t *testing.T) {
 				b.prints("the receiver hasn't returned yet", "retry", "1")
 				b.prints("retried: 0", "retry", "--lost")
 			} else {
-				b.prints("or after `bridge retry --lost`", "retry", "1")
+				b.prints("or after `bridge retry --lost delivery 1`", "retry", "1")
 				b.says(b.succeeds("retry", "--lost").out, "retried: 1", "if a worker has only just died, repeat this command")
 			}
 		})

@@ -12,8 +12,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -55,11 +57,19 @@ the tasks or messages that had the error.`,
 		if err != nil {
 			return err
 		}
-		if receiver != "" {
-			key, err := pages.ReceiverKey(cmd.Context(), st, receiver)
+		key, err := pages.ReceiverKey(cmd.Context(), st, receiver)
+		if err != nil {
+			return err
+		}
+		if batch == 0 {
+			note, earlier, err := selection.BeyondErrors(cmd.Context(), st, key, since)
 			if err != nil {
 				return err
+			} else if note != "" {
+				defer fmt.Fprintf(cmd.ErrOrStderr(), "%s: to see it, use%s\n", note, command.SinceFlag(earlier))
 			}
+		}
+		if receiver != "" {
 			causes = slices.DeleteFunc(causes, func(cause ops.Cause) bool { return cause.Receiver != key })
 			if len(causes) == 0 { // the name can be misspelled
 				if _, _, err := ops.List(cmd.Context(), st, store.Filter{Receiver: key, Status: waybill.Failed}); err != nil {

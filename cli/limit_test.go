@@ -114,8 +114,8 @@ func TestBlockedKey(t *testing.T) {
 		}
 		run()
 		status := b.succeeds("status").out
-		b.says(status, `key ann's \x1b[2J is blocked by delivery 1, which failed; 2 are waiting behind it`, "`bridge cancel --status failed 1`", "bridge retry 1")
-		b.says(b.succeeds("show", "delivery", "3").out, `\x1b[2J is blocked by delivery 1`, "next: bridge retry --wait 1")
+		b.says(status, `key ann's \x1b[2J is blocked by delivery 1, which failed; 2 are waiting behind it`, "`bridge cancel --status failed delivery 1`", "bridge retry delivery 1")
+		b.says(b.succeeds("show", "delivery", "3").out, `\x1b[2J is blocked by delivery 1`, "next: bridge retry --wait delivery 1")
 		b.says(b.succeeds("retry", "1").out, "retried: 1")
 		run()
 		b.says(b.succeeds("cancel", "--status", "failed", "1").out, "cancelled: 1")

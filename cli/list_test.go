@@ -41,9 +41,9 @@ func TestCommandsAcceptTheWordsOfTheStatus(t *testing.T) {
 		for word, want := range map[string]int{"waiting": 3, "SCHEDULED": 3, "retrying": 0, "owed": 6, "unplanned": 0} {
 			lists(word, want)
 		}
-		b.succeeds("retry", "--status", "retrying", "--yes")
+		b.succeeds("retry", "--status", "retrying", "--all", "--yes")
 		lists("scheduled", 3)
-		b.succeeds("retry", "--status", "scheduled", "--limit", "1", "--yes")
+		b.succeeds("retry", "--status", "scheduled", "--all", "--limit", "1", "--yes")
 		lists("waiting", 4)
 		b.succeeds("cancel", "--all", "--status", "scheduled", "--yes")
 		lists("cancelled", 2)

@@ -32,8 +32,8 @@ func (a *app) pauseCommand() *cobra.Command {
 With --target, only that key of the receiver is paused. That takes effect within 2 seconds, and
 the key's deliveries keep their order.
 
-The pause lasts until you run "bridge resume", or for the time given with --for. A new pause
-replaces an earlier one.
+The pause lasts until you run "bridge resume", or for the time given with --for. If an earlier
+pause lasts at least as long, it stays, unless you add --replace.
 
 If a lane and a receiver have the same name, the name means the lane, so use --receiver to pause
 the receiver. If an Asynq queue has the same name as a lane without receivers, the name means
@@ -129,17 +129,17 @@ func (s pauseSubject) pause(
 	if s.target != "" {
 		return ops.PauseKey(ctx, st, s.receiver, s.target, length, action)
 	}
-	if action.DryRun {
-		effect := ops.Effect{Changed: true, DryRun: true, Text: targetText(s.lane, s.receiver) + " would be paused"}
-		return effect, selection.CheckPause(ctx, st, s.lane, s.receiver)
-	}
 	now, err := st.Now(ctx)
 	if err != nil {
 		return ops.Effect{}, err
 	}
-	request := store.PauseRequest{Lane: s.lane, Receiver: s.receiver, For: length, By: action.By, Reason: action.Reason}
-	pause, err := ops.Pause(ctx, st, request)
-	return ops.Effect{Changed: true, Text: pauseText(pause, now)}, err
+	pause, effect, err := selection.Pause(ctx, st, s.lane, s.receiver, length, action)
+	if effect.Changed && action.DryRun {
+		effect.Text = targetText(s.lane, s.receiver) + " would be paused"
+	} else if effect.Changed {
+		effect.Text = pauseText(pause, now)
+	}
+	return effect, err
 }
 
 // stillRunning has a warning for each paused receiver with runs, because a pause does not end them.
@@ -235,6 +235,7 @@ func addEffectFlags(cmd *cobra.Command, action *ops.Action) {
 func addPauseFlags(cmd *cobra.Command, length *time.Duration, action *ops.Action) {
 	cmd.Flags().DurationVar(length, "for", 0, "how long to pause (default until you resume it)")
 	cmd.Flags().StringVar(&action.Reason, "reason", "", "why you are pausing it, shown in the status (required)")
+	cmd.Flags().BoolVar(&action.Replace, "replace", false, "replace an earlier pause, even if it would last longer")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("for") && *length <= 0 {
@@ -256,7 +257,7 @@ func (a *app) printEffect(cmd *cobra.Command, effect ops.Effect) error {
 	return printAs(cmd, effect, func(out io.Writer) {
 		fmt.Fprintln(out, printable(effect.Text))
 		for _, warning := range effect.Warnings {
-			fmt.Fprintln(out, "warning:", printable(a.named(warning)))
+			fmt.Fprintln(out, "warning:", printable(a.renamed(warning)))
 		}
 	})
 }

@@ -19,6 +19,7 @@ replayed: 0
 add --reopen to send finished deliveries again
 $ bridge cancel --event 1,2
 cancelled: 2
+to undo this: bridge retry --undo CANCEL
 $ bridge replay 1 --reopen
 replayed: 2
 added: 0
@@ -28,7 +29,7 @@ reopened: 2
 			args []string
 			want string
 		}{
-			{[]string{"retry", "--status", "cancelled"}, "failed: 1\n"},
+			{[]string{"retry", "--status", "cancelled", "--all"}, "failed: 1\n"},
 			{[]string{"retry", "--early", "--receiver", "mail"}, "succeeded: 2\n"},
 			{[]string{"replay", "2", "--reopen", "--early", "--receiver", "mail", "--receiver", "mail"}, "succeeded: 1\n"},
 		} {
@@ -44,7 +45,7 @@ func TestOnlyRetriesThatEarlyChangesSuggestIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupFailed(t, 1)
-		for args, want := range map[string]bool{"2": true, "2 --now": true, "--receiver mail": true, "1": false, "--status cancelled": false} {
+		for args, want := range map[string]bool{"2": true, "2 --now": true, "--receiver mail": true, "1": false, "--status cancelled --all": false} {
 			got := b.succeeds(strings.Fields("retry --dry-run " + args)...).out
 			if strings.Contains(got, "add --early") != want {
 				t.Errorf("retry %s prints %q, want --early in it: %t", args, got, want)

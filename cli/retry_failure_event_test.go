@@ -32,9 +32,13 @@ func TestAdviceToRetryNamesTheFailureEvent(t *testing.T) {
 			{"list --status failed", "(fired parcel.failed)"},
 			{"list --status failed --json", `"failure_event"`},
 			{"retry --receiver ship --dry-run", fired + "2 deliveries"},
-			{"retry --receiver ship --limit 1", fired + "1 delivery"},
+			{"retry --receiver ship", "retried: 0"},
+			{"retry --receiver ship --now", "retried: 0"},
+			{"retry --receiver ship --wait", fired + "all matching deliveries"},
+			{"retry 1 --dry-run", fired + "1 delivery, and a retry won't undo"},
+			{"retry --receiver ship --limit 1 --handled", "retried: 1"},
 			{"cancel --receiver ship --status failed --all", "cancelled: 1"},
-			{"retry --status cancelled", fired + "1 delivery"},
+			{"retry --status cancelled --all", fired + "1 delivery, so a retry leaves those out"},
 		} {
 			var stderr output
 			got := b.runIn(t.Context(), &stderr, "", strings.Fields(c[0])...).out + stderr.String()
@@ -42,5 +46,24 @@ func TestAdviceToRetryNamesTheFailureEvent(t *testing.T) {
 				t.Errorf("%s printed %q, want %q", c[0], got, c[1])
 			}
 		}
+	})
+}
+
+func TestRetryLeavesOutWhatAFailureEventHasHandled(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupRefunded(t)
+		if got := b.run("retry", "--receiver", "ship"); got.status != 1 {
+			t.Errorf("a retry that has left out everything ends with %+v", got)
+		}
+		if got := b.succeeds("show", "1").out; strings.Contains(got, "bridge retry") {
+			t.Errorf("show advises a retry: %s", got)
+		}
+		const withoutEvent = `UPDATE waybill_history SET failure_event = NULL, failure_unreceived = false WHERE delivery_id = 2`
+		if _, err := b.openSQLite(b.registry()).DB().ExecContext(t.Context(), withoutEvent); err != nil {
+			t.Fatal(err)
+		}
+		b.prints("retried: 1\n", "retry", "--receiver", "ship")
+		b.prints("retried: 1\n", "retry", "--event", "1")
 	})
 }

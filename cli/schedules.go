@@ -66,8 +66,8 @@ func (a *app) pauseScheduleCommand() *cobra.Command {
 		Long: `Pause a schedule. Any times that fall within the pause are skipped, and won't be made up later.
 Events that have already fired are still delivered.
 
-The pause lasts until you run "bridge schedules resume", or for the time given with --for. A new
-pause replaces an earlier one.`,
+The pause lasts until you run "bridge schedules resume", or for the time given with --for. If an
+earlier pause lasts at least as long, it stays, unless you add --replace.`,
 		Example: "  bridge schedules pause stock.sync --for 2h --reason 'stocktaking'",
 	}
 	a.withScheduleChange(cmd, &action,

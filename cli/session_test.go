@@ -30,14 +30,16 @@ func (b *testBundle) session(want string) {
 }
 
 var (
-	anyTime  = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d`)
-	anyUUID  = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
-	anySpan  = regexp.MustCompile(`\b\d+ (ms|s|min)\b`)
-	anySpace = regexp.MustCompile(` {2,}`)
+	anyTime   = regexp.MustCompile(`(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d`)
+	anyUUID   = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	anySpan   = regexp.MustCompile(`\b\d+ (ms|s|min)\b`)
+	anyCancel = regexp.MustCompile(`\d{8}T[\d.]+Z`)
+	anySpace  = regexp.MustCompile(` {2,}`)
 )
 
 func constant(text string) string {
 	text = anyTime.ReplaceAllString(text, "TIME")
+	text = anyCancel.ReplaceAllString(text, "CANCEL")
 	text = anyUUID.ReplaceAllString(text, "UUID")
 	text = strings.ReplaceAll(text, operator(), "USER")
 	text = anySpan.ReplaceAllString(text, "SPAN")

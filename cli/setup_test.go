@@ -60,6 +60,7 @@ type testBundle struct {
 	receivers string
 	registry  func() *waybill.Registry
 	program   func(reg *waybill.Registry) *app
+	verbatim  bool // the output keeps the default namespace in its advice
 }
 
 // setup returns a bundle with a migrated SQLite file and a Redis inside the process.
@@ -153,7 +154,15 @@ func (b *testBundle) runIn(ctx context.Context, stderr *output, stdin string, ar
 		args = append(flags, args...)
 	}
 	status := a.execute(ctx, args)
-	return result{status, out.String(), stderr.String()}
+	if b.verbatim {
+		return result{status, out.String(), stderr.String()}
+	}
+	return result{status, withoutNamespace(out.String()), withoutNamespace(stderr.String())}
+}
+
+// withoutNamespace shortens advice, so that only the tests of that rule have to spell it out.
+func withoutNamespace(text string) string {
+	return strings.ReplaceAll(text, " --namespace waybill ", " ")
 }
 
 func (b *testBundle) succeeds(args ...string) result {

@@ -73,7 +73,7 @@ RECEIVER   RUNNING  LONGEST  WAITING  OLDEST
 audit.log        0        -        2  303 ms
 $ bridge show delivery 1
 Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3: no such customer
-next: bridge retry --wait 1
+next: bridge retry --wait delivery 1
 
 delivery 1 of event 1 (order.placed), recorded at 2026-12-17 11:47:54 UTC
 

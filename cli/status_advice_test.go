@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -14,8 +15,9 @@ import (
 // shell is the terminal of an operator during an incident.
 type shell struct {
 	*testing.T
-	incident incidents.Incident
-	shop     *incidents.Shop
+	incident  incidents.Incident
+	shop      *incidents.Shop
+	namespace string // stands for the variable, which parallel tests can't set
 }
 
 // started is a command in the background.
@@ -28,6 +30,7 @@ type started struct {
 func (sh *shell) start(reg *waybill.Registry, args []string) *started {
 	command := &started{done: make(chan struct{})}
 	a := newApp("bridge", reg)
+	a.namespace = cmp.Or(sh.namespace, a.namespace)
 	a.root.SetIn(strings.NewReader(""))
 	a.root.SetOut(&command.printed)
 	a.root.SetErr(&command.printed)

@@ -88,8 +88,12 @@ mail.receipt  -       5,170          2        0         0       0       -       
 1 relay, 1 worker, 2 different sets of receivers · 20 slots, 1 busy · 1 queue, 7 messages waiting · database 18 MB, growing by 2.6 MB a day
 `
 	var out strings.Builder
-	newApp("shop", waybill.NewRegistry("shop")).printReport(&out, incident())
-	if diff := cmp.Diff(want, out.String()); diff != "" {
+	a := newApp("shop", waybill.NewRegistry("shop"))
+	a.root.SetOut(&out)
+	if err := a.printStatus(a.root, incident()); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want, withoutNamespace(out.String())); diff != "" {
 		t.Errorf("status (-want +got):\n%s", diff)
 	}
 }

@@ -119,11 +119,11 @@ func TestStatusSaysWhyIncomingRowsWait(t *testing.T) {
 		relay *store.QueueState
 		want  string
 	}{
-		"no relay": {nil, "There is no running relay that can fire them.\nStart one: $ bridge relay --all-lanes"},
+		"no relay": {nil, "There is no running relay that can fire them.\nStart one: $ bridge --namespace waybill relay --all-lanes"},
 		"outbox": {&store.QueueState{Receivers: []string{stored.RabbitMQOutbox}},
-			"There is no running relay that can fire them.\nStart one: $ bridge relay --all-lanes"},
+			"There is no running relay that can fire them.\nStart one: $ bridge --namespace waybill relay --all-lanes"},
 		"relay": {&store.QueueState{Incoming: true}, "The relays either can't keep up or can't fire these rows.\n" +
-			"Nothing is lost. Check the relays' logs for details. To list the rows: $ bridge incoming"},
+			"Nothing is lost. Check the relays' logs for details. To list the rows: $ bridge --namespace waybill incoming"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -146,7 +146,7 @@ func TestAttempt(t *testing.T) {
 		{name: "failed delivery", before: failed, ack: succeeded},
 		{name: "delivery that fails again", before: failed, ack: store.Ack{Status: waybill.Pending, Error: "connection refused", Wait: time.Hour}},
 		{name: "delivery in its backoff", before: store.Ack{Status: waybill.Pending, Wait: time.Hour}, ack: succeeded},
-		{name: "delivery that has succeeded", before: succeeded, err: "has succeeded: to send it again, run `bridge retry 1 --status succeeded --wait`"},
+		{name: "delivery that has succeeded", before: succeeded, err: "has succeeded: to send it again, run `bridge --namespace waybill retry --wait --status succeeded delivery 1`"},
 		{name: "second success", before: succeeded, status: waybill.Succeeded, ack: succeeded},
 		{name: "no relay", before: failed, err: "no attempt of delivery 1 has ended within 10s. Not delivered to crm yet: no relay "},
 	} {
@@ -212,7 +212,7 @@ func TestAttemptOfPausedReceiver(t *testing.T) {
 		id := b.end("crm", failed)[0]
 		b.pause(store.PauseRequest{Lane: "crm-lane", By: "ann@host", Reason: "hangs"})
 		_, err := ops.Attempt(t.Context(), b, id, "", time.Hour, byAnn)
-		wantError(t, err, "is not sent, because the lane crm-lane is paused by ann@host: hangs: run `bridge resume crm-lane`")
+		wantError(t, err, "is not sent, because the lane crm-lane is paused by ann@host: hangs: run `bridge --namespace waybill resume crm-lane`")
 		equal(t, "failed deliveries", b.count(store.Filter{Status: waybill.Failed}), 1)
 	})
 }

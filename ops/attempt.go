@@ -46,7 +46,7 @@ func Attempt(
 		return ended, wrongInput("delivery %d has no attempts before its event is planned. %s", id, before.Text)
 	case before.Status.Settled() && !again:
 		return ended, wrongInput("delivery %d has %s: to send it again, run `%s`",
-			id, pastTense(before.Status), command.RetrySettled(id, before.Status))
+			id, pastTense(before.Status), now.Advise(command.RetrySettled(id, before.Status)))
 	case before.DueAt.After(now.At) && !action.Early:
 		return ended, wrongInput("delivery %d is not due: %s: to send it now, add --early", id, before.Text)
 	case before.BlockedBy != 0 && before.BlockedBy != id:
@@ -54,7 +54,7 @@ func Attempt(
 			id, phrase.Blocked(before.Target, before.BlockedBy, before.behind), before.Fix)
 	case before.Status != waybill.Running && staysPaused:
 		why, fix := now.DescribePause(pause)
-		return ended, wrongInput("delivery %d is not sent, because %s: run `%s`", id, why, fix)
+		return ended, wrongInput("delivery %d is not sent, because %s: run `%s`", id, why, now.Advise(fix))
 	case before.KeyPause != nil && (before.KeyPause.Until.IsZero() || before.KeyPause.Until.Sub(now.At) > timeout):
 		return ended, wrongInput("delivery %d is not sent, because %s: run `%s`",
 			id, before.KeyPause.Text, before.KeyPause.Fix)
@@ -68,7 +68,7 @@ func Attempt(
 	ended, err = nextAttempt(waiting, st, before)
 	if by := show.ReplacedBy(ended); by != 0 {
 		return ended, wrongInput("delivery %d is not sent, because a newer event has replaced it: run `%s`",
-			id, command.ShowDelivery(by))
+			id, now.Advise(command.ShowDelivery(by)))
 	}
 	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 		return ended, err
@@ -80,7 +80,7 @@ func Attempt(
 	if after.Fix != "" {
 		after.Text += fmt.Sprintf(": run `%s`", after.Fix)
 	}
-	return ended, fmt.Errorf("no attempt of delivery %d has ended within %s. %s", id, timeout, after.Text)
+	return ended, read.StillWaiting(fmt.Sprintf("no attempt of delivery %d has ended within %s. %s", id, timeout, after.Text))
 }
 
 func pastTense(status waybill.Status) string {

@@ -128,7 +128,7 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	}
 	if row.Blocker() == 0 && row.OpenNested > 0 {
 		b.Text = "waiting for " + words.Count(row.OpenNested, "nested batch", "nested batches")
-		b.Fix = command.ShowBatch(row.OldestNested)
+		b.Fix = now.Advise(command.ShowBatch(row.OldestNested))
 		return nil
 	}
 	if row.IsDue() {
@@ -158,7 +158,7 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	example := explained[0]
 	b.WaitsFor, b.Fix = example.ID, example.Fix
 	if row.Owed == 0 {
-		b.Fix = command.RetryBatch(row.ID)
+		b.Fix = now.Advise(command.RetryBatch(row.ID))
 	}
 	b.Text += fmt.Sprintf(". Delivery %d: %s", example.ID, example.Text)
 	return nil

@@ -255,7 +255,7 @@ func TestHangingReceiverGetsALimit(t *testing.T) {
 	down, none := errors.New("no answer"), waybill.Options{}
 	check := func(m *team) {
 		time.Sleep(125 * time.Second)
-		m.watch(70*time.Second, contains, "$ bridge limit --concurrency 3 crm", "Deliveries to mail have waited")
+		m.watch(70*time.Second, contains, "$ bridge --namespace waybill limit --concurrency 3 crm", "Deliveries to mail have waited")
 	}
 	hangs, unavailable := endsAfter(time.Hour, nil), endsAfter(30*time.Second, waybill.Unavailable(down))
 	for name, crm := range map[string]teamRun{"no run ends": hangs, "timeouts": endsAfter(30*time.Second, down), "unavailable": unavailable} {

@@ -51,7 +51,7 @@ func TestStatusNamesDeliveriesThatAWrongClockHasDated(t *testing.T) {
 		b.db.SetClockOffset(24 * time.Hour)
 		b.fire(2)
 		b.db.SetClockOffset(0)
-		contains(b.T, b.problems("clock"), "deliveries to crm are dated in the future", "clock was set back", "$ bridge retry --early --receiver crm --since")
+		contains(b.T, b.problems("clock"), "deliveries to crm are dated in the future", "clock was set back", "$ bridge --namespace shop retry --early --status pending --receiver crm --since")
 		if text := b.problems("clock"); strings.Contains(text, "reminder") {
 			b.Errorf("deliveries with a delay would run early: %s", text)
 		}
@@ -70,7 +70,7 @@ func TestFiguresOfAWrongClockHideNothing(t *testing.T) {
 		b.must(err)
 		b.db.SetClockOffset(0)
 
-		contains(b.T, b.problems("paused"), "$ bridge resume crm-lane")
+		contains(b.T, b.problems("paused"), "$ bridge --namespace shop resume crm-lane")
 		quiet, err := ops.LastSuccesses(b.Context(), b, time.Hour)
 		b.must(err)
 		equal(b, "quiet receivers", len(quiet), 1)
@@ -112,7 +112,7 @@ func TestStatusNamesAScheduleThatNoRelayFires(t *testing.T) {
 		contains(b.T, b.problems("schedule_failing"), "the schedule tick was due at", "no running relay declares it")
 
 		relay("without", nil)
-		contains(b.T, b.problems("schedule_failing"), "no running relay declares it", "bridge schedules remove tick")
+		contains(b.T, b.problems("schedule_failing"), "no running relay declares it", "bridge --namespace shop schedules remove tick")
 		b.every("tick", "@every 10s")
 		contains(b.T, b.problems("schedule_failing"), "the schedule tick was due at", "no running relay declares it")
 		b.fireSchedules()

@@ -101,7 +101,7 @@ func (b *missedBundle) follow(program store.Store, problem ops.Problem) (created
 	b.Helper()
 	for command := range strings.SplitSeq(problem.Fix, " && ") {
 		var receiver, text string
-		_, err := fmt.Sscanf(command, "bridge replay --receiver %s --since %s", &receiver, &text)
+		_, err := fmt.Sscanf(command, "bridge --namespace waybill replay --receiver %s --since %s", &receiver, &text)
 		b.must(err)
 		since, err := time.Parse(time.RFC3339, text)
 		b.must(err)

@@ -83,7 +83,7 @@ func TestMissedEventsThatArePrunedStayAProblem(t *testing.T) {
 		defer stop()
 		missed.Plug.StoreService(plug.Relay{Store: worker}).Run(start)
 		problems := b.want("missed crm 1", "missed_pruned crm 5")
-		equal(b, "the command", problems[1].Fix, "bridge dismiss missed_pruned --receiver crm")
+		equal(b, "the command", problems[1].Fix, "bridge --namespace waybill dismiss missed_pruned --receiver crm")
 		b.dismiss("missed_pruned", "crm", byAnn, 5)
 		b.want("missed crm 1")
 	})

@@ -63,7 +63,7 @@ func TestTheRunsOfAKilledWorkerAreNamed(t *testing.T) {
 		b.serve(4)
 		time.Sleep(40 * time.Second)
 		contains(b.T, b.problems(), "lost_runs crm crm-lane 3", "killed:7 was killed", "1, 2 and 3 will run again by 00:05:00",
-			"only lost its connection may still be running them", "$ bridge retry --lost --receiver crm")
+			"only lost its connection may still be running them", "$ bridge --namespace waybill retry --lost --receiver crm")
 		equal(b, "done in", b.crm().DoneIn, 260.0)
 	})
 }

@@ -16,8 +16,8 @@ func TestShowAdvisesNoRetryOfWhatCrashesWorkers(t *testing.T) {
 		}
 		b.serve(1)
 		time.Sleep(time.Second)
-		contains(b.T, b.show(1), "set aside until", "`bridge cancel 1`")
+		contains(b.T, b.show(1), "set aside until", "`bridge --namespace waybill cancel delivery 1`")
 		lacks(b.T, b.show(1), "retry", "--drain")
-		contains(b.T, b.show(2), "$ bridge retry --wait 2")
+		contains(b.T, b.show(2), "$ bridge --namespace waybill retry --wait delivery 2")
 	})
 }

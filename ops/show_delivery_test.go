@@ -100,12 +100,12 @@ func TestDeliveryInOneSentence(t *testing.T) {
 			b.attempt(0, again)
 			time.Sleep(10 * time.Minute)
 			b.attempt(0, failed)
-		}, "Not delivered to crm: failed at 00:10:00 UTC after 2 of 20 attempts: connection refused", "bridge retry --wait 1"},
+		}, "Not delivered to crm: failed at 00:10:00 UTC after 2 of 20 attempts: connection refused", "bridge --namespace waybill retry --wait delivery 1"},
 		{"cancelled", func(b *testBundle) {
 			if _, _, err := b.Cancel(b.Context(), store.Filter{IDs: []int64{firstDelivery}}); err != nil {
 				b.Fatal(err)
 			}
-		}, "Not delivered to crm: cancelled at 00:00:00 UTC after 0 of 20 attempts", "bridge retry --status cancelled 1"},
+		}, "Not delivered to crm: cancelled at 00:00:00 UTC after 0 of 20 attempts", "bridge --namespace waybill retry --status cancelled delivery 1"},
 		{"running", func(b *testBundle) {
 			b.run()
 			time.Sleep(12 * time.Second)
@@ -113,7 +113,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 		{"its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(time.Minute)
-		}, "Not delivered to crm yet: worker-1 started it at 00:00:00 UTC and then stopped sending heartbeats; it will run again after 00:05:00 UTC, or after `bridge retry --lost`", "bridge status"},
+		}, "Not delivered to crm yet: worker-1 started it at 00:00:00 UTC and then stopped sending heartbeats; it will run again after 00:05:00 UTC, or after `bridge --namespace waybill retry --lost delivery 1`", "bridge --namespace waybill status"},
 		{"delivered after its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(10 * time.Minute)
@@ -129,37 +129,37 @@ func TestDeliveryInOneSentence(t *testing.T) {
 				b.Fatal(err)
 			}
 		}, "Delivered to crm at 00:10:00 UTC, 10 min after the event, first attempt; 1 earlier run ended without an outcome, because a worker was killed or lost the database", ""},
-		{"queued", func(b *testBundle) { b.claim() }, "Not delivered to crm yet: it is in the queue, waiting for a free worker", "bridge running"},
+		{"queued", func(b *testBundle) { b.claim() }, "Not delivered to crm yet: it is in the queue, waiting for a free worker", "bridge --namespace waybill running"},
 		{"its message is lost", func(b *testBundle) {
 			b.claim()
 			time.Sleep(time.Minute)
 			b.heartbeats("crm")
-		}, "Not delivered to crm yet: it is still queued although workers are free, so the queue has probably lost its message; it will be queued again at 00:05:00 UTC", "bridge status"},
+		}, "Not delivered to crm yet: it is still queued although workers are free, so the queue has probably lost its message; it will be queued again at 00:05:00 UTC", "bridge --namespace waybill status"},
 		{"due", func(b *testBundle) { time.Sleep(time.Second) },
-			"Not delivered to crm yet: it has been due since 00:00:00 UTC and is waiting for its turn", "bridge status"},
+			"Not delivered to crm yet: it has been due since 00:00:00 UTC and is waiting for its turn", "bridge --namespace waybill status"},
 		{"waits for another attempt", func(b *testBundle) { b.attempt(0, again) },
-			"Not delivered to crm yet: its second attempt is scheduled for 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
+			"Not delivered to crm yet: its second attempt is scheduled for 00:10:00 UTC: connection refused", "bridge --namespace waybill retry --wait delivery 1"},
 		{"deferred", func(b *testBundle) {
 			b.attempt(0, store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Minute, Error: "429"})
-		}, "Not delivered to crm yet: the destination asked Waybill to wait, so it will run again at 00:01:00 UTC: 429", "bridge retry --wait 1"},
+		}, "Not delivered to crm yet: the destination asked Waybill to wait, so it will run again at 00:01:00 UTC: 429", "bridge --namespace waybill retry --wait delivery 1"},
 		{"no relay", func(b *testBundle) { b.heartbeat(store.Process{ID: "relay-1:5e0c", Stopped: true}) },
-			"Not delivered to crm yet: no relay is running for the lane crm-lane", "bridge relay --lane crm-lane"},
+			"Not delivered to crm yet: no relay is running for the lane crm-lane", "bridge --namespace waybill relay --lane crm-lane"},
 		{"no worker declares it", func(b *testBundle) {
 			b.heartbeat(store.Process{ID: "worker-1:5e0c", Kind: "worker", Lanes: []string{"crm-lane"}, Receivers: []string{"mail"}})
-		}, "Not delivered to crm yet: no running worker declares crm", "bridge processes"},
+		}, "Not delivered to crm yet: no running worker declares crm", "bridge --namespace waybill processes"},
 		{"paused lane", func(b *testBundle) {
 			b.pause(store.PauseRequest{Lane: "crm-lane", By: "ann@host", Reason: "CRM is down"})
-		}, "Not delivered to crm yet: the lane crm-lane is paused by ann@host: CRM is down", "bridge resume crm-lane"},
+		}, "Not delivered to crm yet: the lane crm-lane is paused by ann@host: CRM is down", "bridge --namespace waybill resume crm-lane"},
 		{"paused receiver", func(b *testBundle) {
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Hour, By: "ann@host", Reason: "wrong token"})
-		}, "Not delivered to crm yet: the receiver is paused by ann@host until 01:00:00 UTC: wrong token", "bridge resume --receiver crm"},
+		}, "Not delivered to crm yet: the receiver is paused by ann@host until 01:00:00 UTC: wrong token", "bridge --namespace waybill resume --receiver crm"},
 		{"throttled", func(b *testBundle) {
 			b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", For: time.Minute, Reason: "429", Cause: store.Throttled})
-		}, "Not delivered to crm yet: the destination asked Waybill to wait until 00:01:00 UTC: 429", "bridge resume --receiver crm"},
+		}, "Not delivered to crm yet: the destination asked Waybill to wait until 00:01:00 UTC: 429", "bridge --namespace waybill resume --receiver crm"},
 		{"the pause ends before the next attempt", func(b *testBundle) {
 			b.attempt(0, again)
 			b.pause(store.PauseRequest{Lane: "crm-lane", For: time.Minute, By: "ann@host", Reason: "r"})
-		}, "Not delivered to crm yet: its second attempt is scheduled for 00:10:00 UTC: connection refused", "bridge retry --wait 1"},
+		}, "Not delivered to crm yet: its second attempt is scheduled for 00:10:00 UTC: connection refused", "bridge --namespace waybill retry --wait delivery 1"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -458,7 +458,7 @@ func TestFindOwed(t *testing.T) {
 			t.Fatalf("owed = %+v, %v", owed, err)
 		}
 		equal(t, "pending ones", []any{owed[0].Status, owed[0].Rows, owed[0].Text, owed[0].Fix}, []any{
-			waybill.Pending, 2, "Not delivered to crm yet: the receiver is paused by ann@host: hangs", "bridge resume --receiver crm",
+			waybill.Pending, 2, "Not delivered to crm yet: the receiver is paused by ann@host: hangs", "bridge --namespace waybill resume --receiver crm",
 		})
 		equal(t, "queued ones", []any{owed[1].Status, owed[1].Rows}, []any{waybill.Queued, 1})
 	})

@@ -16,11 +16,11 @@ func TestShowNamesTheReplacingDelivery(t *testing.T) {
 		b.fireKey("acme", 3)
 		b.serve(2)
 		time.Sleep(time.Minute)
-		contains(t, b.show(1), "Not delivered to crm (acme): replaced at 00:00", "by delivery 3", "$ bridge show delivery 3")
+		contains(t, b.show(1), "Not delivered to crm (acme): replaced at 00:00", "by delivery 3", "$ bridge --namespace waybill show delivery 3")
 		equal(b, "flow", b.crm().Flow.String(), "ordered, only the latest")
 
 		_, err := ops.Attempt(b.Context(), b.Store, 1, waybill.Cancelled, time.Minute, ops.Action{By: "ada"})
-		wantError(b, err, "a newer event has replaced it", "bridge show delivery 3")
+		wantError(b, err, "a newer event has replaced it", "bridge --namespace waybill show delivery 3")
 		d, err := ops.Delivery(b.Context(), b.Store, 1, false)
 		if err != nil || d.ReplacedBy != 3 || len(d.Done) != 1 || d.Done[0].Action != "retry" {
 			t.Errorf("got %+v, %v: want it replaced by 3, and only the retry as the work of an operator", d, err)

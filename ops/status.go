@@ -122,16 +122,18 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	r := &Report{
 		OK: len(verdict.Findings) == 0, At: state.At, Estimated: len(state.Estimated) > 0,
 		Database: Database{Database: state.Database.Database, Growth: state.Growth()},
-		Incoming: Incoming(state.Incoming), Schedules: schedulesOf(state.Schedules, state.At), Warnings: state.Warnings,
+		Incoming: Incoming(state.Incoming), Schedules: schedulesOf(state.Schedules, &state.Overview), Warnings: state.Warnings,
 		// These are not null in JSON.
 		Problems: []Problem{}, Receivers: []*Receiver{}, Processes: []Process{}, Lost: []Process{},
 		Pauses:     append([]store.Pause{}, state.Pauses...),
 		withSource: read.NewSource(state, st),
 	}
-	r.Hints = verdict.Hints(state)
+	for _, hint := range verdict.Hints(state) {
+		r.Hints = append(r.Hints, state.Advise(hint))
+	}
 	r.OpenBatches, r.BlockedBatches = problem.CountBatches(state)
 	for _, found := range verdict.Findings {
-		r.Problems = append(r.Problems, problemOf(found))
+		r.Problems = append(r.Problems, problemOf(state, found))
 	}
 	for _, one := range state.Receivers {
 		receiver := receiverOf(state, one, verdict.Outlook(state, one))
@@ -159,10 +161,11 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 	return r, nil
 }
 
-func problemOf(found problem.Finding) Problem {
-	text, fix := found.Describe()
+func problemOf(state *read.State, found problem.Finding) Problem {
+	text, fix := found.Describe(state.Advise)
 	return Problem{
-		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since, Text: text, Fix: fix,
+		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since,
+		Text: text, Fix: fix,
 		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
 		Event: found.Event, Down: found.Down, Batch: found.Batch, Unavailable: found.Unavailable,
 	}

@@ -82,7 +82,7 @@ func (p *twoPrograms) wantProblems(want ...string) {
 }
 
 const startBilling = "\nNothing is lost. Start a relay in the receiver's program. To list the subscriptions: " +
-	"$ bridge subscriptions"
+	"$ bridge --namespace waybill subscriptions"
 
 func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 	withTwoPrograms(t, func(p *twoPrograms) {
@@ -91,7 +91,7 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 		time.Sleep(20 * time.Minute)
 		p.otherRelay()
 		p.wantProblems("no_relay: no relay is running for the receiver billing: 3 deliveries are waiting, the oldest since 00:00:01" +
-			strings.Replace(startBilling, "Nothing", "If you have removed billing on purpose, run `bridge unsubscribe billing`. Otherwise, nothing", 1))
+			strings.Replace(startBilling, "Nothing", "If you have removed billing on purpose, run `bridge --namespace waybill unsubscribe billing`. Otherwise, nothing", 1))
 
 		report, err := ops.Status(p.Context(), p.tool, nil)
 		if err != nil || len(report.Receivers) != 1 {
@@ -171,7 +171,7 @@ func TestEndAnAbandonedSubscription(t *testing.T) {
 		p.api.fire(2)
 		p.wantProblems("abandoned: the subscriber billing hasn't been running since 2000-01-01 00:00:00, " +
 			"and 2 events are being kept for it\nStart its program again. If you no longer need it, preview the unsubscribe with this command, then repeat it without --dry-run: " +
-			"$ bridge unsubscribe --dry-run billing")
+			"$ bridge --namespace waybill unsubscribe --dry-run billing")
 
 		_, err := ops.Unsubscribe(p.Context(), p.tool, "biling", byAnn)
 		wantError(p, err, `"biling" has no subscription: use one of billing`)

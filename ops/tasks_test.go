@@ -128,10 +128,10 @@ func TestDoneInWaitsForRetries(t *testing.T) {
 func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ receiver, worker, want string }{
-		{"mail", "host:2:bb", "bridge worker --lane bulk"},
-		{"mail", "host:1:bb", "bridge run"}, // the queue can be local:
-		{stored.AsynqOutbox("bulk"), "host:1:bb", "bridge processes"},
-		{stored.RabbitMQOutbox, "host:1:bb", "bridge processes"},
+		{"mail", "host:2:bb", "bridge --namespace waybill worker --lane bulk"},
+		{"mail", "host:1:bb", "bridge --namespace waybill run"}, // the queue can be local:
+		{stored.AsynqOutbox("bulk"), "host:1:bb", "bridge --namespace waybill processes"},
+		{stored.RabbitMQOutbox, "host:1:bb", "bridge --namespace waybill processes"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := &storeBundle{T: t, reg: waybill.NewRegistry("shop")}

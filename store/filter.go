@@ -15,8 +15,8 @@ type Filter struct {
 	Target   string         `json:"target,omitempty"`
 	TaskType string         `json:"task_type,omitempty"` // of a task that an Asynq Outbox has recorded
 	Status   waybill.Status `json:"status,omitempty"`
-	Error    string         `json:"error,omitempty"` // part of the last error
-	Since    time.Time      `json:"since,omitzero"`
+	Error    string         `json:"error,omitempty"`  // part of the last error
+	Since    time.Time      `json:"since,omitzero"`   // those that have finished since, and unfinished ones that became due since
 	Before   int64          `json:"before,omitempty"` // only smaller ids, to read the next page
 	Limit    int            `json:"limit,omitempty"`  // defaults to 100
 

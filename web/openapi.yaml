@@ -72,6 +72,13 @@ paths:
         - {$ref: "#/components/parameters/receiver"}
         - {$ref: "#/components/parameters/its_lane"}
       responses: {"200": {description: The causes, content: {application/json: {schema: {$ref: "#/components/schemas/web.Errors"}}}}}
+  /api/actions:
+    get:
+      summary: Who has changed what and why, newest first
+      parameters:
+        - {name: action, in: query, description: "only those of one kind, such as retry", schema: {type: string}}
+        - {name: before, in: query, description: the next of the previous page, schema: {type: integer}}
+      responses: {"200": {description: A page of actions, content: {application/json: {schema: {$ref: "#/components/schemas/web.actionList"}}}}}
   /api/receivers:
     get:
       summary: When each receiver last succeeded
@@ -164,6 +171,9 @@ paths:
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/now"}
       - {$ref: "#/components/parameters/lost"}
+      - {$ref: "#/components/parameters/all"}
+      - {name: handled, in: query, description: also deliveries whose failure event has fired, schema: {type: boolean}}
+      - {name: undo, in: query, description: "only what one cancel has cancelled, by the undo in its answer", schema: {type: string}}
       - {$ref: "#/components/parameters/early"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
@@ -185,6 +195,7 @@ paths:
       - {$ref: "#/components/parameters/example"}
       - {$ref: "#/components/parameters/limit"}
       - {$ref: "#/components/parameters/running"}
+      - {$ref: "#/components/parameters/all"}
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
@@ -221,6 +232,7 @@ paths:
       - {$ref: "#/components/parameters/receiver"}
       - {name: target, in: query, description: only this key of the receiver, schema: {type: string}}
       - {$ref: "#/components/parameters/for"}
+      - {$ref: "#/components/parameters/replace"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:
@@ -257,6 +269,7 @@ paths:
     parameters:
       - {name: schedule, in: query, required: true, schema: {type: string}}
       - {$ref: "#/components/parameters/for"}
+      - {$ref: "#/components/parameters/replace"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
     get:
@@ -398,6 +411,8 @@ components:
     first: {name: first, in: query, description: "with cause: its first", schema: {type: string}}
     last: {name: last, in: query, description: "with cause: its last", schema: {type: string}}
     example: {name: example, in: query, description: "with cause: its delivery_id, which identifies a cause with hidden parts", schema: {type: integer}}
+    all: {name: all, in: query, description: "allows a selection by status alone, or of all succeeded or cancelled deliveries, without a set", schema: {type: boolean}}
+    replace: {name: replace, in: query, description: "replace an earlier pause, even if it would last longer", schema: {type: boolean}}
     now: {name: now, in: query, description: "also deliveries that wait for their next attempt", schema: {type: boolean}}
     lost: {name: lost, in: query, description: "only the runs of workers that have stopped their heartbeats", schema: {type: boolean}}
     running: {name: running, in: query, description: "also interrupt running deliveries", schema: {type: boolean}}
@@ -740,6 +755,31 @@ components:
                       - type: integer
                       - type: "null"
                   description: messages that workers hold
+      ops.Action:
+          type: object
+          required: [action, at, by, event_id]
+          properties:
+              action:
+                  type: string
+              at:
+                  type: string
+                  format: date-time
+              by:
+                  type: string
+              deliveries:
+                  type: integer
+              event_id:
+                  type: integer
+              events:
+                  type: integer
+              filter:
+                  type: object
+                  additionalProperties: {}
+              reason:
+                  type: string
+              undo:
+                  description: the id of a cancel that can be undone
+                  type: string
       ops.Batch:
           type: object
           required: [cancelled, created_at, failed, id, members, name, owed, state, succeeded, text, then, wait_for_failed]
@@ -2465,7 +2505,7 @@ components:
                   description: nothing has changed
                   type: boolean
               note:
-                  description: what a search for a producer's own ids leaves out
+                  description: what the selection leaves out
                   type: string
               reopened:
                   description: settled deliveries that a replay sends again
@@ -2475,6 +2515,9 @@ components:
                   type: string
               text:
                   description: what will happen, or what has happened
+                  type: string
+              undo:
+                  description: 'of a cancel: the parameter undo of the retry that reverses it'
                   type: string
       web.Deliveries:
           type: object
@@ -2496,7 +2539,7 @@ components:
                   description: before= of the next page
                   type: integer
               note:
-                  description: what a search for a producer's own ids leaves out
+                  description: what the search leaves out
                   type: string
       web.Delivery:
           type: object
@@ -2634,6 +2677,9 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.Cause'
+              note:
+                  description: that deliveries have failed before Since
+                  type: string
               receiver:
                   description: if the errors are only those of one
                   type: string
@@ -2825,6 +2871,23 @@ components:
               run_seconds:
                   type: number
               workers:
+                  type: integer
+      web.actionList:
+          type: object
+          required: [actions, at]
+          properties:
+              action:
+                  description: if the list only has those of one kind
+                  type: string
+              actions:
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/ops.Action'
+              at:
+                  type: string
+                  format: date-time
+              next:
+                  description: before= of the next page, which can have more even if this one is empty
                   type: integer
       web.batchDetails:
           type: object

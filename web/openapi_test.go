@@ -253,6 +253,9 @@ func (s schemas) check(at string, want *schema, value any) (faults []string) {
 	if name, ok := strings.CutPrefix(want.Ref, "#/components/schemas/"); ok {
 		want = s.all[name]
 	}
+	if want.Type == "" { // any value
+		return nil
+	}
 	switch value := value.(type) {
 	case map[string]any:
 		for _, name := range want.Required {

@@ -94,6 +94,9 @@ func TestButtonsOfABatchChangeOnlyItsFailures(t *testing.T) {
 		b.down.Store(false)
 		for _, link := range b.get("oscar", "batch/1").links(t, &url.URL{Path: "/batch/1"}) {
 			cause := link.Query().Get("cause")
+			if link.Path == "/retry" {
+				link.RawQuery += "&handled=true"
+			}
 			if link.Path == "/retry" && strings.Contains(cause, "503") || link.Path == "/cancel" && strings.Contains(cause, "invalid") {
 				b.shows(b.post("oscar", link.Path[1:], b.get("oscar", link.String()[1:]).confirmation()), 303)
 			}
@@ -114,7 +117,8 @@ func TestRetryOfABatchReachesNestedOnes(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		b.shows(b.post("oscar", "api/cancel", "reason=r&q=status:failed+batch:1"), 200, "3 deliveries are cancelled")
 		b.shows(b.get("oscar", "batch/1"), 200, "Retry all", "3 failed in batch 2")
-		b.shows(b.post("oscar", "api/retry", "reason=r&q=status:failed+batch:1"), 200,
+		b.shows(b.post("oscar", "api/retry", "reason=r&q=status:failed+batch:1"), 200, "0 deliveries", "leaves those out")
+		b.shows(b.post("oscar", "api/retry", "reason=r&handled=true&q=status:failed+batch:1"), 200,
 			"3 deliveries are sent again", "row.rejected has already fired for 3 deliveries")
 		b.shows(b.get("rita", "delivery/4"), 200, "oscar")
 	})

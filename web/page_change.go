@@ -19,15 +19,18 @@ import (
 
 // changeData is an action with what it concerns. A page shows it first, and then a form does it.
 type changeData struct {
-	Action   string     `json:"action"`
-	Text     string     `json:"text"`               // what will happen, or what has happened
-	Count    int        `json:"count"`              // deliveries, events or incoming rows
-	DryRun   bool       `json:"dry_run"`            // nothing has changed
-	Set      string     `json:"set,omitempty"`      // of a dry run; an action with this parameter changes nothing else
-	Added    int        `json:"added,omitempty"`    // deliveries that a replay creates
-	Reopened int        `json:"reopened,omitempty"` // settled deliveries that a replay sends again
-	Note     string     `json:"note,omitempty"`     // what a search for a producer's own ids leaves out
-	Fields   url.Values `json:"-"`                  // of the form
+	Action   string       `json:"action"`
+	Text     string       `json:"text"`               // what will happen, or what has happened
+	Count    int          `json:"count"`              // deliveries, events or incoming rows
+	DryRun   bool         `json:"dry_run"`            // nothing has changed
+	Set      string       `json:"set,omitempty"`      // of a dry run; an action with this parameter changes nothing else
+	Added    int          `json:"added,omitempty"`    // deliveries that a replay creates
+	Reopened int          `json:"reopened,omitempty"` // settled deliveries that a replay sends again
+	Note     string       `json:"note,omitempty"`     // what the selection leaves out
+	Undo     string       `json:"undo,omitempty"`     // of a cancel: the parameter undo of the retry that reverses it
+	Fields   url.Values   `json:"-"`                  // of the form
+	Others   []helpButton `json:"-"`                  // matching deliveries that the action leaves alone, with the action for them if there is one
+	Possible bool         `json:"-"`                  // it changes something, even if Count is 0
 }
 
 // changeTimeout is long, because a change can concern a million deliveries.
@@ -46,7 +49,6 @@ type action struct {
 	Hint       string // shown above the button
 	Destroys   bool   // it can't be undone, so the page shows a warning
 	Single     bool   // it changes one named thing, so the page shows no count
-	Uncounted  bool   // its dry run doesn't count, so a user can confirm it even though Count is 0
 	SetsValues bool   // its options are new values rather than a selection
 }
 
@@ -58,10 +60,12 @@ var (
 	limitParam   = param("limit", positive)
 	earlyParam   = param("early", parse.Bool)
 	runningParam = param("running", parse.Bool)
+	replaceParam = param("replace", parse.Bool)
 	forParam     = param("for", parse.PositiveDuration)
 
-	earlyOption = earlyParam.option("Run scheduled deliveries now, before they are due")
-	limitOption = limitParam.option("Maximum number, starting with the oldest")
+	earlyOption   = earlyParam.option("Run scheduled deliveries now, before they are due")
+	replaceOption = replaceParam.option("Replace an earlier pause, even if it would last longer")
+	limitOption   = limitParam.option("Maximum number, starting with the oldest")
 )
 
 // views returns the preview of an action, and the request that confirms it.
@@ -82,6 +86,12 @@ func (a action) Options() []parameter {
 	return slices.DeleteFunc(slices.Clone(a.accepts), func(p parameter) bool { return p.Label == "" })
 }
 
+// hasInput reports whether the action's page has a field for a parameter.
+func (a action) hasInput(name string) bool {
+	return name == "reason" || (name == "for" && a.Accepts(name)) ||
+		slices.ContainsFunc(a.Options(), func(p parameter) bool { return p.Name == name })
+}
+
 // Accepts reports whether the action has a parameter.
 func (a action) Accepts(name string) bool {
 	return slices.ContainsFunc(a.accepts, func(p parameter) bool { return p.Name == name })
@@ -93,11 +103,11 @@ func (r *request) change() (any, error) {
 	ctx := r.Context()
 	a := ops.Action{
 		By: r.User.Name, Reason: strings.TrimSpace(r.FormValue("reason")), DryRun: dryRun,
-		Set: setParam.of(r), Early: earlyParam.of(r),
+		Set: setParam.of(r), Early: earlyParam.of(r), Replace: replaceParam.of(r),
 	}
 	switch {
 	case !dryRun && a.Reason == "":
-		return nil, refuse("give a reason, so that other operators know why you did this")
+		return nil, badValue{"reason", refuse("give a reason, so that other operators know why you did this"), nil}
 	case !dryRun: // a change goes on when the client has gone
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
@@ -109,7 +119,7 @@ func (r *request) change() (any, error) {
 	}
 	c, err := r.view.action.do(ctx, r, a)
 	switch others := setParam.of(r).Len() - c.Count; {
-	case err != nil && c.Count == 0:
+	case err != nil && c.Count == 0 && !c.Possible:
 		return nil, err
 	case err != nil:
 		c.Text += fmt.Sprintf("; then it stopped: %v", err)
@@ -130,8 +140,10 @@ func (r *request) change() (any, error) {
 		return &c, nil
 	}
 	path, query := r.pageBefore()
-	query.Set("done", c.Text)
-	return redirect(path + "?" + query.Encode()), nil
+	if c.Undo != "" {
+		c.Text += "; you can undo this on the page Actions"
+	}
+	return notice{path, query, c.Text}, nil
 }
 
 // changeOf returns the answer for an action on a key or a schedule.

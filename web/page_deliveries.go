@@ -42,7 +42,7 @@ type deliveriesData struct {
 	Deliveries []store.Delivery   `json:"deliveries"`
 	Next       int64              `json:"next,omitempty"`   // before= of the next page
 	Events     []ops.EventDetails `json:"events,omitempty"` // with key=value in the payload
-	Note       string             `json:"note,omitempty"`   // what a search for a producer's own ids leaves out
+	Note       string             `json:"note,omitempty"`   // what the search leaves out
 }
 
 // deliveriesPage adds what only a browser shows.
@@ -90,23 +90,24 @@ func (r *request) list(search string) (any, error) {
 	switch {
 	case beforeParam.of(r) != 0 && (q.id > 0 || q.search != nil):
 		return nil, refuse("this search has only one page: leave out before")
+	case q.id > 0 && q.has("delivery"):
+		return redirect(fmt.Sprint("delivery/", q.id)), nil
 	case q.id > 0:
-		return r.findID(q.id)
+		return r.findID(q.id, page)
 	case q.plain != "":
 		return r.findWord(q, page)
 	case q.Events != nil && q.found.Events == nil && reflect.DeepEqual(q.Filter, store.Filter{Events: q.Events}):
 		return redirect(fmt.Sprintf("event/%d", q.Events[0])), nil
 	case q.search != nil:
-		if !r.User.Payloads { // a search would reveal them
-			return nil, fail(http.StatusForbidden, "%s may not see payloads, and so cannot search in them", r.User.Name)
-		}
-		page.Events, err = ops.FindEvents(r.Context(), r.Store, *q.search, false)
-		return page, err
+		return r.findValue(*q.search, page)
 	}
 	filter := q.Filter
 	filter.Before = beforeParam.of(r)
 	filter.Limit = pageSize
 	page.deliveriesData.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
+	if err == nil && page.Next == 0 && page.Note == "" && (q.Error == "" || r.User.Payloads || q.Since.IsZero()) {
+		page.Note, err = selection.BeyondList(r.Context(), r.Config.Store, filter)
+	}
 	if err == nil && r.User.Payloads && (payloadParam.of(r) || !r.api) { // as for one delivery, scripts must ask
 		err = figures.TableOf(r.Store).AddPayloadStarts(r.Context(), page.Rows())
 	}
@@ -136,20 +137,66 @@ func (r *request) lostRuns(rows []store.Delivery) (map[int64]bool, error) {
 	return lost, nil
 }
 
-// findID leads to the delivery or to the event with an id. If there is none, the number can be a key.
-func (r *request) findID(id int64) (any, error) {
-	number := strconv.FormatInt(id, 10)
-	if _, err := ops.Delivery(r.Context(), r.Store, id, false); statusOf(err) != http.StatusNotFound {
-		return redirect("delivery/" + number), err
+// shownEvents limits the results of a search in payloads.
+const shownEvents = 100
+
+// findValue searches in payloads. Everyone may search the records of operators' actions.
+func (r *request) findValue(search store.Search, page *deliveriesPage) (_ any, err error) {
+	if !r.User.Payloads && slices.Equal(search.Path, []string{"action"}) {
+		return redirect("actions?" + url.Values{"action": {search.Value}}.Encode()), nil
+	} else if !r.User.Payloads { // a search would reveal them
+		return nil, fail(http.StatusForbidden, "%s may not see payloads, and so cannot search in them", r.User.Name)
 	}
-	if _, err := ops.Event(r.Context(), r.Store, id, false); statusOf(err) != http.StatusNotFound {
-		return redirect("event/" + number), err
+	search.Limit = shownEvents + 1
+	if page.Events, err = ops.FindEvents(r.Context(), r.Store, search, false); len(page.Events) > shownEvents {
+		page.Events = page.Events[:shownEvents]
+		page.Note = fmt.Sprintf("these are only the newest %d matches: to see older ones, search for a rarer value", shownEvents)
+	} else if err == nil {
+		page.Note, err = selection.BeyondPayloads(r.Context(), r.Config.Store, search)
 	}
-	ofKey, _, err := ops.List(r.Context(), r.Store, store.Filter{Target: number, Limit: 1})
-	if len(ofKey) > 0 {
-		return r.searchInstead(searchWord("target", number))
+	return page, err
+}
+
+// findID leads to what a number means, or lets the user choose. Deliveries and events are numbered separately, and a
+// program's own ids can be numbers too.
+func (r *request) findID(id int64, page *deliveriesPage) (any, error) {
+	ctx, st, number := r.Context(), r.Config.Store, strconv.FormatInt(id, 10)
+	var deliveries []store.Delivery
+	var events []*waybill.Event
+	add := func(kind pages.NameKind, value, search string) {
+		page.Choices = append(page.Choices, choice{pages.Name{Kind: kind, Value: value}, search})
 	}
-	return redirect("event/" + number), err
+	task, err := selection.TaskWithNumber(ctx, st, number)
+	if err == nil {
+		deliveries, err = st.Deliveries(ctx, store.Filter{IDs: []int64{id}})
+	}
+	if err == nil {
+		events, err = st.Events(ctx, store.EventFilter{IDs: []int64{id}, NoPayload: true})
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range deliveries {
+		add("delivery", fmt.Sprintf("%d to %s, of event %d", id, stored.ShownName(d.Receiver), d.EventID), "delivery:"+number)
+	}
+	if len(events) > 0 && (len(deliveries) == 0 || deliveries[0].EventID != id) { // the delivery's page leads to its own event
+		add(pages.KindEvent, fmt.Sprintf("%d (%s)", id, stored.ShownName(events[0].Name)), "event:"+number)
+	}
+	if task != 0 && task != id {
+		add("Asynq task", number, fmt.Sprint("delivery:", task))
+	}
+	if ofKey, err := st.Deliveries(ctx, store.Filter{Target: number, Limit: 1}); err != nil {
+		return nil, err
+	} else if len(ofKey) > 0 {
+		add(pages.KindKey, number, "target:"+number)
+	}
+	if _, err := selection.ByOwnIDs(ctx, st, port.OwnIDs{DedupeKey: number}, &store.Filter{}); err == nil {
+		add("dedupe key", number, "dedupe_key:"+number)
+	}
+	if len(page.Choices) == 0 {
+		return r.findWord(query{plain: number}, page)
+	}
+	return r.choose(number, page)
 }
 
 // searchNameOf has the word of the search for each kind of name.
@@ -198,21 +245,36 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 			}
 		}
 	}
-	var searches []string
 	for _, name := range names {
-		search := q.with(searchNameOf[name.Kind], name.Value)
-		searches = append(searches, search)
-		page.Choices = append(page.Choices, choice{Name: name, Query: search})
+		page.Choices = append(page.Choices, choice{Name: name, Query: q.with(searchNameOf[name.Kind], name.Value)})
+	}
+	return r.choose(q.plain, page)
+}
+
+// choose leads to the only meaning of a word, or else offers them all.
+func (r *request) choose(word string, page *deliveriesPage) (any, error) {
+	var searches []string
+	for _, one := range page.Choices {
+		searches = append(searches, one.Query)
 	}
 	switch {
-	case len(names) == 1:
+	case len(searches) == 1 && (strings.HasPrefix(searches[0], "delivery:") || searches[0] == "event:"+word && isID(word)):
+		return r.list(searches[0])
+	case len(searches) == 1:
 		return r.searchInstead(searches[0])
 	case !r.api:
 		return page, nil
-	case len(names) == 0: // a script must not take a misspelled word for an empty list
-		return nil, meansNothing(q.plain)
+	case len(searches) == 0 && isID(word):
+		return nil, fail(http.StatusNotFound, "nothing has the id %s", word)
+	case len(searches) == 0: // a script must not take a misspelled word for an empty list
+		return nil, meansNothing(word)
 	}
-	return nil, refuse("%q has several meanings: search for one of %s", q.plain, strings.Join(searches, ", "))
+	return nil, refuse("%q has several meanings: search for one of %s", word, strings.Join(searches, ", "))
+}
+
+func isID(word string) bool {
+	_, err := parse.ID(word)
+	return err == nil
 }
 
 // searchInstead answers with another search. A browser gets its address, so that the page's buttons and
@@ -241,15 +303,19 @@ func (r *request) tabs(q query) (all []tab, err error) {
 	}
 	for _, word := range words {
 		one := tab{Status: word, Query: q.with("status", word), Current: word == current}
-		switch count, known := counts[word]; {
-		case known && count.Exact:
-			one.Count = number(count.Deliveries)
-		case count.Deliveries > 0:
-			one.Count = number(count.Deliveries) + "+"
+		if count := counts[word]; count.Exact || count.Deliveries > 0 {
+			one.Count = countText(count)
 		}
 		all = append(all, one)
 	}
 	return all, nil
+}
+
+func countText(count pages.StatusCount) string {
+	if count.Exact {
+		return number(count.Deliveries)
+	}
+	return number(count.Deliveries) + "+"
 }
 
 // countedUpTo is where a count of a state stops, as pages.CountByStatus does for a status.

@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/phrase"
-	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -18,7 +20,9 @@ import (
 
 var deliveriesActions = []action{{
 	name: "retry", do: retry,
-	accepts: selecting(lostParam.once(), nowParam.option("Include deliveries that are waiting for their next attempt"), earlyOption),
+	accepts: selecting(lostParam.once(), undoParam.once(),
+		nowParam.option("Include deliveries that are waiting for their next attempt"), earlyOption,
+		handledParam.option("Include deliveries whose failure event has fired")),
 }, {
 	name: "cancel", do: cancel, Destroys: true,
 	accepts: selecting(runningParam.option("Also interrupt running deliveries")),
@@ -26,6 +30,9 @@ var deliveriesActions = []action{{
 
 var (
 	nowParam     = param("now", parse.Bool)
+	allParam     = param("all", parse.Bool)
+	handledParam = param("handled", parse.Bool)
+	undoParam    = textParam("undo")
 	lostParam    = param("lost", parse.Bool)
 	firstParam   = param("first", parse.Time)
 	lastParam    = param("last", parse.Time)
@@ -35,7 +42,8 @@ var (
 // selecting adds the parameters that select deliveries to those of an action.
 func selecting(own ...parameter) []parameter {
 	return append(own, textParam("q").orEmpty(), idParam.repeated(), receiverParam.once(), laneParam.once(),
-		textParam("cause").once(), firstParam.once(), lastParam.once(), exampleParam.once(), setParam.once(), limitOption)
+		textParam("cause").once(), firstParam.once(), lastParam.once(), exampleParam.once(), setParam.once(), allParam.once(),
+		limitOption)
 }
 
 // filter returns the deliveries that a form concerns: those that are marked, those that failed for
@@ -59,6 +67,12 @@ func (r *request) filter(ctx context.Context) (st store.Store, q query, err erro
 		q.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
 	case q.State == "" && slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
 		err = refuse("first, last and example need cause")
+	case r.Form.Has("undo"):
+		err = selection.ByUndo(ctx, r.Config.Store, undoParam.of(r), &q.Filter)
+	case r.Method == http.MethodPost && !dryRunParam.of(r) && setParam.of(r) == nil && !allParam.of(r) && !lostParam.of(r) &&
+		(q.Status != "" || q.State != "") && selection.IsWide(q.Filter, q.own):
+		err = refuse("this selects every %s delivery: narrow the selection, add all=true, or pass the set of a dry run",
+			string(q.Status)+q.State)
 	}
 	return r.storeToSelect(q), q, err
 }
@@ -99,9 +113,11 @@ func retry(ctx context.Context, r *request, a ops.Action) (c changeData, err err
 	}
 	selection.ForRetry(&filter.Filter, &a)
 	a.Lost = lostParam.of(r)
+	isNamed := r.Form.Has("id") || r.Form.Has("undo") || filter.Events != nil
+	a.Unhandled = !isNamed && !handledParam.of(r) && !a.Lost
 	var warning string
 	if !a.Lost {
-		if warning, err = read.RetryWarning(ctx, st, filter.Filter); err != nil {
+		if warning, err = selection.Handled(ctx, st, filter.Filter, a); err != nil {
 			return c, err
 		}
 	}
@@ -116,11 +132,41 @@ func retry(ctx context.Context, r *request, a ops.Action) (c changeData, err err
 		c.Text += "; if their worker has only lost its connection, it may still be running them"
 	}
 	c.Text += earlyText(a)
-	if warning != "" && c.Count > 0 {
-		c.Text += "; " + warning
+	c.Note = strings.Trim(strings.Replace(warning, "add --handled", "include them", 1)+"; "+filter.found.Note, "; ")
+	if err == nil && !a.Lost {
+		changed := []string{"failed"}
+		if a.Waiting {
+			changed = append(changed, stored.Retrying)
+		}
+		if a.Early {
+			changed = append(changed, stored.Scheduled)
+		}
+		c.Others, err = r.others(ctx, filter, a, changed, stored.Waiting, "running")
 	}
-	c.Note = filter.found.Note
 	return c, err
+}
+
+// others describes what a preview leaves out of a selection without a status, such as the rows of the tab All. changed has
+// the tabs that the action covers, and impossible those that it can't.
+func (r *request) others(ctx context.Context, q query, a ops.Action, changed []string, impossible ...string) (all []helpButton, err error) {
+	isFromList := r.Form.Has("id") || r.FormValue("back") == "deliveries"
+	if r.api || !a.DryRun || !isFromList || q.has("status") || (q.Error != "" && !r.User.Payloads) {
+		return nil, nil
+	}
+	counts, err := countByWord(ctx, r.storeToSelect(q), q.Filter, tabWords)
+	for _, word := range tabWords {
+		count := counts[word]
+		if count.Deliveries == 0 || slices.Contains(changed, word) {
+			continue
+		}
+		other := helpButton{Text: countText(count) + " " + word}
+		if !slices.Contains(impossible, word) {
+			form := url.Values{"q": {q.with("status", word)}, "id": r.Form["id"], "back": r.Form["back"]}
+			other.Path = r.view.action.name + "?" + form.Encode()
+		}
+		all = append(all, other)
+	}
+	return all, err
 }
 
 func earlyText(a ops.Action) string {
@@ -142,7 +188,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if offersInterruption && filter.Status == waybill.Running {
 		return onlyRuns, nil
 	}
-	n, busy, err := ops.Cancel(ctx, st, filter.Filter, a)
+	n, busy, undo, err := selection.Cancel(ctx, st, filter.Filter, a)
 	if offersInterruption && n == 0 && busy > 0 {
 		return onlyRuns, err
 	}
@@ -158,5 +204,13 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if filter.own.DedupeKey != "" && n > 0 {
 		text += "; " + phrase.KeyStaysInUse
 	}
-	return changeData{Count: n, Text: text, Note: filter.found.CancelNote()}, err
+	c := changeData{Count: n, Text: text, Note: filter.found.CancelNote(), Undo: undo}
+	if err == nil {
+		changed := []string{stored.Retrying, stored.Waiting, stored.Scheduled, "running"} // the text has the running ones
+		if a.Failed {
+			changed = append(changed, "failed")
+		}
+		c.Others, err = r.others(ctx, filter, a, changed, "succeeded", "cancelled")
+	}
+	return c, err
 }

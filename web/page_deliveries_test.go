@@ -98,7 +98,7 @@ func TestActionsChangeOnlyTheirTab(t *testing.T) {
 		t.Run(c.action+" "+c.word, func(t *testing.T) {
 			inBubble(t, func(b *testBundle) {
 				b.owe()
-				b.shows(b.post("oscar", "api/"+c.action, "reason=x&q=status:"+c.word), 200, c.text)
+				b.shows(b.post("oscar", "api/"+c.action, "reason=x&all=true&q=status:"+c.word), 200, c.text)
 				b.shows(b.get("oscar", "deliveries"), 200, c.after)
 			})
 		})

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -79,7 +81,7 @@ type moment struct {
 }
 
 // moments returns what happened to a delivery, oldest first.
-func moments(d *deliveryData) (all []moment) {
+func moments(d ops.DeliveryDetails) (all []moment) {
 	for i := range d.Done { // before the attempts, because a retry and its attempt can have the same time
 		all = append(all, moment{At: d.Done[i].At, Done: &d.Done[i]})
 	}
@@ -105,6 +107,9 @@ func event(r *request) (any, error) {
 		return details, err
 	}
 	page := &eventPage{EventDetails: details}
+	if page.At, err = r.Store.Now(r.Context()); err != nil {
+		return nil, err
+	}
 	if len(details.Deliveries) == 0 {
 		page.Suppressed, err = figures.TableOf(r.Store).IsSuppressed(r.Context(), id)
 	}
@@ -113,6 +118,7 @@ func event(r *request) (any, error) {
 
 type eventPage struct {
 	*ops.EventDetails
+	At         time.Time
 	Suppressed bool // so a replay would skip it
 }
 
@@ -134,20 +140,26 @@ func attempt(r *request) (any, error) {
 	defer cancel()
 	action := ops.Action{By: r.User.Name, Reason: cmp.Or(r.FormValue("reason"), "retry now"), Early: earlyParam.of(r)}
 	ended, err := ops.Attempt(ctx, r.Store, id, waybill.Failed, attemptTimeout, action)
+	done := notice{path: fmt.Sprint("delivery/", id), query: url.Values{}}
+	if _, waits := errors.AsType[read.StillWaiting](err); waits && !r.api {
+		done.text = "the retry has been recorded, but no attempt has ended within " + phrase.Span(attemptTimeout)
+		return done, nil
+	}
 	if err != nil {
 		return nil, err
 	}
 	if r.api {
 		return ended, nil
 	}
-	text := "the attempt was " + ended.Outcome // deferred or cancelled
-	switch ended.Outcome {
+	switch ended.Outcome { // the page has the error, which mustn't be in an address that proxies log
 	case "succeeded":
-		text = "the attempt succeeded"
+		done.text = "the attempt succeeded"
 	case "retry", "failed":
-		text = "the attempt failed: " + phrase.Brief(ended.Error)
+		done.text = "the attempt failed"
+	default:
+		done.text = "the attempt was " + ended.Outcome // deferred or cancelled
 	}
-	return redirect(fmt.Sprintf("delivery/%d?%s", id, url.Values{"done": {text}}.Encode())), nil
+	return done, nil
 }
 
 const attemptTimeout = 30 * time.Second

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -22,6 +23,8 @@ type errorsData struct {
 	Since    time.Time   `json:"since"`
 	Receiver string      `json:"receiver,omitempty"` // if the errors are only those of one
 	Errors   []ops.Cause `json:"errors"`
+	Note     string      `json:"note,omitempty"` // that deliveries have failed before Since
+	Earlier  time.Time   `json:"-"`              // the beginning of a period that includes one of those
 }
 
 // errorSpan is a choice on the page.
@@ -44,6 +47,9 @@ func failures(r *request) (any, error) {
 		return nil, err
 	}
 	if err := r.checkLane(e.Receiver); err != nil {
+		return nil, err
+	}
+	if e.Note, e.Earlier, err = selection.BeyondErrors(r.Context(), r.Config.Store, e.Receiver, e.Since); err != nil {
 		return nil, err
 	}
 	all, err := r.causes(e.Since)

@@ -26,11 +26,11 @@ var receiversActions = []action{{
 		limitOption,
 	},
 }, {
-	name: "pause", do: pause, Uncounted: true,
+	name: "pause", do: pause,
 	Hint:    "Deliveries that are already running will continue. To interrupt them, go to Deliveries and choose Running.",
-	accepts: []parameter{laneParam.orEmpty(), receiverParam.orEmpty(), targetParam.once(), forParam.orEmpty()},
+	accepts: []parameter{laneParam.orEmpty(), receiverParam.orEmpty(), targetParam.once(), forParam.orEmpty(), replaceOption},
 }, {
-	name: "resume", do: resume, Uncounted: true,
+	name: "resume", do: resume,
 	accepts: []parameter{laneParam.orEmpty(), receiverParam.orEmpty(), targetParam.once()},
 }}
 
@@ -102,12 +102,13 @@ func pause(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if r.Form.Has("target") {
 		return changeOf(ops.PauseKey(ctx, r.Store, receiver, r.FormValue("target"), forParam.of(r), a))
 	}
-	if a.DryRun {
-		return c, selection.CheckPause(ctx, r.Store, lane, receiver)
+	_, effect, err := selection.Pause(ctx, r.Store, lane, receiver, forParam.of(r), a)
+	if effect.Changed {
+		effect.Text = c.Text
 	}
-	request := store.PauseRequest{Lane: lane, Receiver: receiver, For: forParam.of(r), By: a.By, Reason: a.Reason}
-	if _, err = ops.Pause(ctx, r.Store, request); err == nil {
-		c.Count = 1
+	c, err = changeOf(effect, err)
+	if c.Possible = effect.Changed && err == nil; a.DryRun || err != nil { // only a change counts
+		c.Count = 0
 	}
 	return c, err
 }
@@ -127,5 +128,6 @@ func resume(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	} else if err == nil && !a.DryRun {
 		c.Count = 1
 	}
+	c.Possible = ended && err == nil
 	return c, err
 }

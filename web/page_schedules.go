@@ -21,7 +21,7 @@ var schedulesSection = section{
 		accepts: []parameter{scheduleParam.once()},
 	}, {
 		name: "pause_schedule", do: pauseSchedule, Title: "Pause", Single: true,
-		accepts: []parameter{scheduleParam.once(), forParam.orEmpty()},
+		accepts: []parameter{scheduleParam.once(), forParam.orEmpty(), replaceOption},
 	}, {
 		name: "resume_schedule", do: onSchedule(ops.ResumeSchedule), Title: "Resume", Single: true,
 		accepts: []parameter{scheduleParam.once()},

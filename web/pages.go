@@ -20,6 +20,7 @@ var sections = []section{
 	batchesSection,
 	incomingSection,
 	limitsSection,
+	actionsSection,
 	sizingSection,
 }
 

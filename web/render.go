@@ -76,7 +76,7 @@ var functions = template.FuncMap{
 	"process":  phrase.ProcessName,
 	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
 	"hidden":   hiddenFields,
-	"checked":  func(text string) (bool, error) { return parse.Bool(cmp.Or(text, "false")) },
+	"checked":  func(text string) bool { yes, _ := parse.Bool(text); return yes }, // the page can be about a bad value
 	"curve":    curve,
 	"gauge":    newGauge,
 	"remedies": remedies,
@@ -118,10 +118,11 @@ type page struct {
 	Action  *action // on the page that confirms one
 	Data    any
 	Error   template.HTML
+	Field   string // the input of the Action that the Error is about
 	Status  int
 	Refresh bool // the page changes by itself
 
-	Back         string   // where a user who doesn't confirm the Action came from
+	Back         string   // where a user who doesn't confirm the Action came from, or this page without its parameters
 	Ignored      []string // the names of unknown parameters
 	Installation installation
 	phrase.Nouns // of the page's receiver, or else of the store
@@ -157,6 +158,9 @@ func (p page) Sections() (all []sectionLink) {
 type redirect string
 
 func (r *request) write(w http.ResponseWriter, data any, err error) {
+	if n, ok := data.(notice); ok {
+		data = n.redirect(w)
+	}
 	to, redirects := data.(redirect)
 	switch {
 	case redirects && err == nil: // not with http.Redirect, because that would lose the path to the dashboard
@@ -174,7 +178,7 @@ func (r *request) write(w http.ResponseWriter, data any, err error) {
 
 func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 	p := page{
-		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.search(), Done: r.FormValue("done"), Data: data,
+		Root: root(r.Request), Name: r.view.name, User: r.User, Query: r.search(), Done: r.done(), Data: data,
 		Action: r.view.action, Installation: r.installation, traceURL: r.TraceURL, Ignored: r.ignored,
 		Refresh: r.Method == http.MethodGet && r.view.action == nil, // an action has fields to fill in
 	}
@@ -190,6 +194,14 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		p.Error = errorText(err.Error(), r.typed())
 		p.Status = status
 		p.Refresh = status >= 500
+	}
+	if status == http.StatusBadRequest && p.Action != nil { // the user corrects the form
+		name, p.Data = r.view.name, &changeData{Action: p.Action.name, Fields: r.Form, Set: r.FormValue("set")}
+		if bad, ok := errors.AsType[badValue](err); ok && p.Action.hasInput(bad.field) {
+			p.Field, p.Error = bad.field, errorText(cmp.Or(bad.besideField, bad.error).Error(), r.typed())
+		}
+	} else if status == http.StatusBadRequest && !strings.Contains(r.view.link(), "{") && r.view.name != "receiver" {
+		p.Back = p.Root + r.view.link()
 	}
 	var out bytes.Buffer // a template that fails must not leave half a page
 	if err := templates[name].Execute(&out, p); err != nil {

@@ -26,8 +26,8 @@ func (b *testBundle) failInOutbox(key string) {
 
 var (
 	ownNouns = regexp.MustCompile(`(?i).{0,30}(deliver(y|ies)|receiver).{0,30}`)
-	// These are the user's texts, the names of a delivery's number, and a flag.
-	keptNouns = regexp.MustCompile(`email:delivery|no receiver for the delivery|Delivery (Status|id)|--receiver`)
+	// These are the user's texts, the names of a delivery's number, and parts of commands.
+	keptNouns = regexp.MustCompile(`email:delivery|no receiver for the delivery|Delivery (Status|id)|--receiver|--wait delivery`)
 )
 
 func TestPagesOfAnOutboxUseItsNouns(t *testing.T) {

@@ -130,7 +130,7 @@ func TestParametersAreUnderstoodOrRefused(t *testing.T) {
 		if did := b.records(); did != nil || len(b.deliveries(store.Filter{Status: waybill.Failed})) != 3 {
 			t.Errorf("refused requests and dry runs did %v", did)
 		}
-		b.shows(b.postBody(retry, "application/json", `{"limit":2,"dry_run":false}`), 200, `"count":2`)
+		b.shows(b.postBody(retry, "application/json", `{"limit":2,"dry_run":false,"all":true}`), 200, `"count":2`)
 		if left := len(b.deliveries(store.Filter{Status: waybill.Failed})); left != 1 {
 			t.Errorf("%d failed deliveries are left, want 1", left)
 		}
@@ -142,9 +142,9 @@ func TestCancelOnlyWhatMatches(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.fire(5, order)
 		for form, want := range map[string]string{
-			"q=status:succeeded": "succeeded deliveries cannot be cancelled",
-			"":                   "the filter is empty",
-			"q=":                 "the filter is empty",
+			"q=status:succeeded&all=true": "succeeded deliveries cannot be cancelled",
+			"":                            "the filter is empty",
+			"q=":                          "the filter is empty",
 		} {
 			b.shows(b.post("oscar", "cancel", "reason=x&"+form), 400, want)
 			b.shows(b.post("oscar", "api/cancel", "reason=x&"+form), 400, want)

@@ -30,7 +30,7 @@ func TestCancelByOwnIDs(t *testing.T) {
 		b.shows(cancel("k"), 400, "is ambiguous")
 		b.confirm("oscar", "cancel?q=dedupe_key:k", "2 deliveries would be cancelled")
 
-		const remedy = "bridge incoming delete 1"
+		const remedy = "incoming delete 1"
 		b.shows(b.get("rita", "deliveries?q=correlation_id:req"), 200, remedy)
 		b.shows(b.get("rita", "api/deliveries?q=row"), 400, remedy)
 		b.shows(cancel("dedupe_key:row"), 400, remedy)

@@ -158,7 +158,7 @@ func (r *request) readParameter(p parameter, text string) error {
 	}
 	value, err := p.parse(text)
 	if err != nil {
-		return refuse("%s=%.100s: %w", name, text, err)
+		return invalid(name, text, err)
 	}
 	r.given[name] = append(r.given[name], value)
 	return nil
@@ -172,7 +172,7 @@ func (r *request) since(now, otherwise time.Time) (time.Time, error) {
 	}
 	since, err := parse.Since(text, now)
 	if err != nil {
-		return since, refuse("since=%.100s: %w", text, err)
+		return since, invalid("since", text, err)
 	}
 	return since, nil
 }
@@ -225,3 +225,16 @@ func (r *request) checkLane(receiver string) error {
 }
 
 func refuse(format string, args ...any) error { return fail(http.StatusBadRequest, format, args...) }
+
+// badValue is a refusal that a form can show beside its field.
+type badValue struct {
+	field string
+	error
+	besideField error // the text without the parameter's name, if that is another
+}
+
+func (b badValue) Unwrap() error { return b.error }
+
+func invalid(name, text string, err error) error {
+	return badValue{name, refuse("%s=%.100s: %w", name, text, err), err}
+}

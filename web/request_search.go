@@ -95,8 +95,11 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 			q.search = &store.Search{Path: strings.Split(key, "."), Value: wanted}
 			continue
 		}
-		if id, err := parse.ID(word); err == nil && id > 0 && len(typed) == 1 {
-			q.id = id
+		number, isDelivery := strings.CutPrefix(word, "delivery:")
+		if id, err := parse.ID(number); err == nil && id > 0 && len(typed) == 1 {
+			if q.id = id; isDelivery {
+				q.named = typed
+			}
 			continue
 		}
 		switch { // pages and commands show these names

@@ -49,6 +49,15 @@ var users = map[string]User{
 
 func setup(t *testing.T) *testBundle {
 	t.Helper()
+	return setupWith(t, func(b *testBundle, reg *waybill.Registry) store.Store {
+		b.store = sqlitetest.Memory(t, reg)
+		return b.store
+	})
+}
+
+// setupWith is setup for any database. The bundle's store stays nil, unless open sets it.
+func setupWith(t *testing.T, open func(*testBundle, *waybill.Registry) store.Store) *testBundle {
+	t.Helper()
 	b := &testBundle{t: t}
 	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "crm.notify", Event: "order.placed", Options: waybill.Options{Lane: "crm", MaxAttempts: 2}, Run: func(context.Context, *waybill.Delivery) error {
@@ -64,10 +73,9 @@ func setup(t *testing.T) *testBundle {
 	if err := reg.Err(); err != nil {
 		t.Fatal(err)
 	}
-	b.store = sqlitetest.Memory(t, reg)
 	logger, log := logtest.New()
 	b.log = log
-	b.config = Config{Store: b.store, Logger: logger, Who: func(r *http.Request) (User, bool) {
+	b.config = Config{Store: open(b, reg), Logger: logger, Who: func(r *http.Request) (User, bool) {
 		user, known := users[r.Header.Get("User")]
 		return user, known
 	}}

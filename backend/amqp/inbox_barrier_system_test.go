@@ -117,7 +117,7 @@ func TestInboxStopsAtAMessageThatItCannotTake(t *testing.T) {
 				}
 				b.wantOrders(span(1, 150)...)
 				b.awaitWaiting("mixed", 21)
-				b.wantProblem(c.reason, "bridge resume --receiver inbox-reader.mixed@shop")
+				b.wantProblem(c.reason, "bridge --namespace waybill resume --receiver inbox-reader.mixed@shop")
 				if first, _, err := (&testBundle{url: b.url}).connect(t).Get("mixed", false); err == nil && first.MessageId != "" {
 					t.Errorf("message %s is first, and not the one in the way", first.MessageId)
 				}

@@ -136,7 +136,7 @@ func TestAReleaseThatFailsForAllMessagesLosesNoPlace(t *testing.T) {
 	b.publish("orders", orderMessages(1, 250)...)
 	stop := b.start(b.orderedInbox(b.open(inOrder), 0, func(amqp091.Delivery) (any, error) { return nil, errors.New("a bug") }).Run)
 	b.awaitCount(250, inLine)
-	b.wantProblem("keeps failing at the message in event", "bridge show event")
+	b.wantProblem("keeps failing at the message in event", "bridge --namespace waybill show event")
 	stop()
 	b.start(b.orderedInbox(b.open(inOrder), 0, toOrder).Run)
 	b.wantOrders(span(1, 250)...)

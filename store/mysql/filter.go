@@ -34,6 +34,7 @@ var owedStatuses = map[waybill.Status]string{
 // with a choice, it names its index, because the statistics of these tables are out of date after each burst.
 func (d *database) owedRows(filter store.Filter, args *rows.Where) string {
 	where := d.commonConditions(filter, args, `id`, `last_error`)
+	where.AddIf(!filter.Since.IsZero(), `due_at >= %s`, filter.Since)
 	if filter.Batch != 0 {
 		where.Add(batches.Condition(d, filter, "waybill_delivery", false))
 	}
@@ -67,6 +68,7 @@ func (d *database) settledRows(filter store.Filter, args *rows.Where) string {
 	}
 	where.Add(isSettled)
 	where.AddIf(filter.Status != "", `outcome = %s`, name(filter.Status))
+	where.AddIf(!filter.Since.IsZero(), `ended_at >= %s`, filter.Since)
 	where.AddIf(!filter.SettledSince.IsZero(), `ended_at >= %s`, filter.SettledSince)
 	where.AddIf(!filter.SettledUntil.IsZero(), `ended_at <= %s`, filter.SettledUntil)
 	if filter.State != "" {
@@ -105,7 +107,6 @@ func (d *database) commonConditions(filter store.Filter, args *rows.Where, id, l
 	where.AddIf(filter.TaskType != "", `instr(`+eventValue(`headers`)+`, %s) > 0`, inHeaders(rows.TaskTypeText(filter)))
 	where.AddIf(filter.Error != "", `instr(`+lastError+`, %s) > 0`, filter.Error)
 	where.AddIf(filter.Before != 0, id+` < %s`, filter.Before)
-	where.AddIf(!filter.Since.IsZero(), `due_at >= %s`, filter.Since)
 	where.AddIf(!filter.DueBefore.IsZero(), `due_at < %s`, filter.DueBefore)
 	return where
 }

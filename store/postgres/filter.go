@@ -7,6 +7,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/storage/reach"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -35,7 +36,6 @@ func (o *operations) addDeliveryConditions(where *rows.Where, filter store.Filte
 	where.AddIf(filter.TaskType != "", hasTaskTypeSQL, rows.TaskTypeText(filter))
 	// The first comparison matches the index delivery_retrying.
 	where.AddIf(filter.Error != "", lastError+" <> '' AND strpos("+lastError+", %s::text) > 0", filter.Error)
-	where.AddIf(!filter.Since.IsZero(), "due_at >= %s::timestamptz", filter.Since)
 	where.AddIf(!filter.DueBefore.IsZero(), "due_at < %s::timestamptz", filter.DueBefore)
 	where.AddIf(filter.Before != 0, id+" < %s::bigint", filter.Before)
 }
@@ -51,6 +51,7 @@ const hasTaskTypeSQL = `EXISTS (
 func (o *operations) owedConditions(filter store.Filter) *rows.Where {
 	where := &rows.Where{}
 	o.addDeliveryConditions(where, filter, "id", "last_error")
+	where.AddIf(!filter.Since.IsZero(), "due_at >= %s::timestamptz", filter.Since)
 	if filter.Batch != 0 {
 		where.Add(batches.Condition(o, filter, "delivery", false))
 	}
@@ -83,8 +84,8 @@ func (o *operations) settledConditions(filter store.Filter, args ...any) *rows.W
 	if filter.Batch != 0 {
 		where.Add(batches.Condition(o, filter, "history", true))
 	}
-	// A delivery ends after it is due.
-	where.AddIf(!filter.Since.IsZero() && !hasIndex(filter), sinceSQL("history", "ended_at"), filter.Since)
+	where.AddIf(!filter.Since.IsZero(), "ended_at >= %s::timestamptz", filter.Since)
+	where.AddIf(!filter.Since.IsZero() && !reach.HasIndex(filter), sinceSQL("history", "ended_at"), filter.Since)
 	where.AddIf(!filter.SettledSince.IsZero(), "ended_at >= %s::timestamptz", filter.SettledSince)
 	where.AddIf(!filter.SettledUntil.IsZero(), "ended_at <= %s::timestamptz", filter.SettledUntil)
 	if filter.State != "" {
@@ -105,12 +106,6 @@ const retriableSQL = `
        EXISTS (SELECT FROM waybill.event AS e WHERE e.id = event_id AND payload IS NOT NULL OFFSET 0)
    AND NOT EXISTS (SELECT FROM waybill.delivery AS d WHERE d.unique_key_1 = history.unique_key_1 OFFSET 0)
    AND NOT EXISTS (SELECT FROM waybill.delivery AS d WHERE d.unique_key_2 = history.unique_key_2 OFFSET 0)`
-
-// hasIndex reports whether an index has the settled deliveries of a filter. Otherwise a
-// search reads the history.
-func hasIndex(filter store.Filter) bool {
-	return filter.IDs != nil || filter.Events != nil || filter.Batch != 0 || filter.Status == waybill.Failed
-}
 
 // sinceSQL is a condition that leaves out the ids before a time.
 func sinceSQL(table, column string) string { return "id >= " + placeSQL(table, column, "%s") }

@@ -38,7 +38,7 @@ func (d *database) deliveryConditions(filter store.Filter) *rows.Where {
 	}
 	where.AddIf(filter.Error != "", `instr(last_error, %s) > 0`, filter.Error)
 	where.AddIf(filter.Before != 0, `id < %s`, filter.Before)
-	where.AddIf(!filter.Since.IsZero(), `due_at >= %s`, micros(filter.Since))
+	where.AddIf(!filter.Since.IsZero(), `COALESCE(settled_at, due_at) >= %s`, micros(filter.Since))
 	where.AddIf(!filter.DueBefore.IsZero(), `due_at < %s`, micros(filter.DueBefore))
 	where.AddIf(!filter.SettledSince.IsZero(), `(settled_at IS NULL OR settled_at >= %s)`, micros(filter.SettledSince))
 	where.AddIf(!filter.SettledUntil.IsZero(), `(settled_at IS NULL OR settled_at <= %s)`, micros(filter.SettledUntil))

@@ -24,6 +24,7 @@ type StoreOptions struct {
 	Keep           time.Duration
 	Logger         *slog.Logger
 	AllowReadOnly  bool
+	MustExist      bool    // don't create the tables in SQLite, which the other databases never do
 	SQL            *sql.DB // only for PostgreSQL
 }
 

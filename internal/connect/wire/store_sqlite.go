@@ -26,7 +26,7 @@ func openSQLite(ctx context.Context, o StoreOptions) (store.Store, func(), error
 		err = fmt.Errorf("there is no file %s: run `bridge migrate` to create it, or correct the path", path)
 	}
 	if err == nil {
-		err = refuseFormat1(ctx, o)
+		err = checkSQLiteTables(ctx, o)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -36,6 +36,16 @@ func openSQLite(ctx context.Context, o StoreOptions) (store.Store, func(), error
 		return nil, nil, err
 	}
 	return opened, func() { _ = opened.Close() }, nil // everything committed is in the file
+}
+
+// checkSQLiteTables refuses what Open would do silently. It would create tables for a forgotten namespace, which then seems
+// healthy, and migrate format 1, whose programs have to be stopped first.
+func checkSQLiteTables(ctx context.Context, o StoreOptions) error {
+	state, err := Inspect(ctx, o)
+	if err == nil && (state.Format == 1 || (state.Format == 0 && o.MustExist)) {
+		err = state.Err()
+	}
+	return err
 }
 
 func migrateSQLite(ctx context.Context, o StoreOptions) (changed bool, err error) {

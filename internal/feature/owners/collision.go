@@ -82,6 +82,6 @@ func (c Collision) Rename() string {
 }
 
 func (c Collision) Error() string {
-	return fmt.Sprintf("%s: give it a new name there, or give %s its own namespace; if it has moved, run `%s`; "+
-		"if you have renamed the service, run `%s`", c.What(), c.Service, c.HandOver(), c.Rename())
+	return fmt.Sprintf("%s: give it a new name there, or give %s its own namespace; "+
+		"if it has moved, or you have renamed the service, see `bridge hand-over --help`", c.What(), c.Service)
 }

@@ -126,7 +126,7 @@ func TestADeletedReceiverIsReportedWithTheCommandThatEndsIt(t *testing.T) {
 		after := w.start("shop", w.receiver("mail"))
 		after.fire(1)
 		time.Sleep(40 * time.Second)
-		w.wantProblems("`bridge unsubscribe fax`")
+		w.wantProblems("`bridge --namespace waybill unsubscribe fax`")
 		if dropped, err := ops.Unsubscribe(w.Context(), w.tool, "fax", ops.Action{}); dropped != 1 {
 			w.Fatalf("dropped %d: %v", dropped, err)
 		}

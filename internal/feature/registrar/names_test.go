@@ -27,7 +27,7 @@ func TestOnlyTheTakenNameDoesNotRun(t *testing.T) {
 		shop := w.start("shop", w.receiver("mail"))
 		billing := w.start("billing", w.receiver("mail"), w.receiver("invoice"))
 		w.wantProblems(mailIsTaken)
-		billing.log.Want(w, 1, "ERROR", mailIsTaken, "hand-over --receiver mail --to billing")
+		billing.log.Want(w, 1, "ERROR", mailIsTaken, "hand-over --help")
 		if err := bridge.Check(w.Context(), billing.Store, local.New()); !strings.Contains(fmt.Sprint(err), mailIsTaken) {
 			w.Errorf("the health check says %v", err)
 		}

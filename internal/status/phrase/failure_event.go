@@ -5,16 +5,25 @@ import (
 	"strings"
 )
 
-// AlreadyFired warns that a retry doesn't undo failure events. forWhom names the deliveries, as in "it" or
-// "3 deliveries". Names can repeat, and the result is empty if there are none.
+// AlreadyFired warns that a retry by id doesn't undo failure events. forWhom names the deliveries, as in "it" or
+// "3 deliveries". The text is empty if there are no events.
 func AlreadyFired(forWhom string, events ...string) string {
+	return fired(forWhom, events, ", and a retry won't undo the effects")
+}
+
+// LeftOut is AlreadyFired for a retry that doesn't name its deliveries.
+func LeftOut(forWhom string, events ...string) string {
+	return fired(forWhom, events, ", so a retry leaves those out unless you add --handled")
+}
+
+func fired(forWhom string, events []string, consequence string) string {
 	names := slices.Compact(slices.Sorted(slices.Values(events)))
 	list := Brief(strings.Join(names, ", "))
 	switch len(names) {
 	case 0:
 		return ""
 	case 1:
-		return "the failure event " + list + " has already fired for " + forWhom + ", and a retry won't undo its effects"
+		return "the failure event " + list + " has already fired for " + forWhom + consequence
 	}
-	return "the failure events " + list + " have already fired for " + forWhom + ", and a retry won't undo their effects"
+	return "the failure events " + list + " have already fired for " + forWhom + consequence
 }

@@ -28,6 +28,15 @@ func showDeliveries(f Finding) []Button {
 	return []Button{{f.say("Show the deliveries"), f.page("deliveries", ""), Everyone}}
 }
 
+// showErrors begins an hour before the problem, whose time can be that of its latest failure.
+func showErrors(f Finding) Button {
+	form := f.form()
+	if !f.Since.IsZero() {
+		form.Set("since", f.Since.Add(-time.Hour).UTC().Format(time.RFC3339))
+	}
+	return Button{"Show the errors", "errors?" + form.Encode(), Everyone}
+}
+
 func missedButtons(f Finding) []Button {
 	form := f.form()
 	form.Set("since", f.Since.UTC().Format(time.RFC3339)) // not the events from before the problem

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
 
@@ -42,7 +43,10 @@ func Find(s *read.State) Verdict {
 		}
 	}
 	for i, found := range v.Findings {
-		if warning := alreadyFired(s, found.Receiver()); warning != "" && found.Kind.definition().RetriesFailed {
+		if warning := alreadyFired(s, found.Receiver(), phrase.LeftOut); warning != "" && found.Kind.definition().RetriesFailed {
+			if found.Delivery != 0 {
+				warning = alreadyFired(s, found.Receiver(), phrase.AlreadyFired)
+			}
 			v.Findings[i].Details = append(slices.Clip(found.Details), warning)
 		}
 	}

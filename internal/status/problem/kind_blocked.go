@@ -61,7 +61,8 @@ func blocked(s *read.State) (found []Finding) {
 			block.What += fmt.Sprintf("; %s blocked too, and %s in total",
 				words.Count(others, "other key is", "other keys are"),
 				r.Nouns().Count(r.Waits.Blocked, "delivery is waiting", "deliveries are waiting"))
-		} else {
+		}
+		if blocking := r.Keys(flow.Failed); blocking <= 1 || blocking < r.Failed { // the receiver would select other failures too
 			block.Delivery = key.Delivery
 		}
 		found = append(found, about(r, block))

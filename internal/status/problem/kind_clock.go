@@ -155,16 +155,12 @@ func keysAhead(s *read.State) (found []Finding) {
 
 // retryEarly runs deliveries before they are due.
 func retryEarly(ids []int64) string {
-	line := "bridge retry --early"
-	for _, id := range ids {
-		line += fmt.Sprint(" ", id)
-	}
-	return line
+	return "bridge retry --early" + command.Deliveries(ids...)
 }
 
 // retryEarlySince runs the deliveries of a receiver now that are due at a time or later.
 func retryEarlySince(receiver string, since time.Time) string {
-	return "bridge retry --early" + command.ReceiverFlag(receiver) + command.SinceFlag(since)
+	return "bridge retry --early --status pending" + command.ReceiverFlag(receiver) + command.SinceFlag(since)
 }
 
 // deleteSchedule is the SQL that deletes the row of a schedule. It works in every store.

@@ -109,8 +109,8 @@ func (f Finding) Receiver() string {
 
 func (f Finding) say(text string) string { return phrase.For(f.Receivers...).Say(text) }
 
-// Describe returns what is wrong, and the command that helps.
-func (f Finding) Describe() (text, command string) {
+// Describe returns what is wrong, and the command that helps. advise is applied to the parts that have commands.
+func (f Finding) Describe(advise func(string) string) (text, command string) {
 	remedy := f.Remedy
 	if usual := f.Kind.definition().Remedy; remedy.Command == "" && usual != nil {
 		remedy = usual(f)
@@ -118,9 +118,9 @@ func (f Finding) Describe() (text, command string) {
 	if f.Otherwise != "" { // only the last line may have commands, because the others quote errors
 		remedy.Advice = f.Otherwise + ". Otherwise, " + strings.ToLower(remedy.Advice[:1]) + remedy.Advice[1:]
 	}
-	lines := slices.Concat([]string{f.What}, f.Details, []string{remedy.Advice})
+	lines := slices.Concat([]string{f.What}, f.Details, []string{advise(remedy.Advice)})
 	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
-	return strings.Join(lines, "\n"), remedy.Command
+	return strings.Join(lines, "\n"), advise(remedy.Command)
 }
 
 // Buttons returns the buttons of the dashboard.

@@ -3,13 +3,11 @@ package read
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
+	"strings"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/failure"
-	"github.com/waybill-go/waybill/internal/status/phrase"
-	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -33,25 +31,26 @@ func ShowFailureEvents(ctx context.Context, st store.Store, deliveries []store.D
 	return err
 }
 
-// RetryWarning says which failure events have already fired for the deliveries that a retry with this filter would send.
-// It is empty if there are none.
-func RetryWarning(ctx context.Context, st store.Store, filter store.Filter) (string, error) {
+// IsHandled reports whether a receiver has got the failure event of a delivery from ShowFailureEvents, and so may have made
+// up for the failure.
+func IsHandled(d store.Delivery) bool { return d.FailureEvent != "" && !isUnreceived(d) }
+
+func isUnreceived(d store.Delivery) bool { return strings.Contains(d.LastError, stored.Unreceived) }
+
+// Handled returns the failure events of the handled deliveries that a retry with this filter selects, by delivery.
+func Handled(ctx context.Context, st store.Store, filter store.Filter) (map[int64]string, error) {
 	filter.Status, filter.Retriable = cmp.Or(filter.Status, waybill.Failed), true
 	if !mayHaveFired(filter.Status) {
-		return "", nil
+		return nil, nil
 	}
 	if filter.Status == waybill.Failed && filter.IDs == nil { // this is far quicker than listing the deliveries
 		if fired, err := failure.FiredByReceiver(ctx, st); len(fired) == 0 {
-			return "", err
+			return nil, err
 		}
 	}
-	ids, err := DeliveryIDs(ctx, st, filter, func(store.Delivery) bool { return true })
+	ids, err := DeliveryIDs(ctx, st, filter, func(d store.Delivery) bool { return !isUnreceived(d) })
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	if filter.Limit > 0 {
-		ids = ids[:min(len(ids), filter.Limit)]
-	}
-	fired, err := failure.Fired(ctx, st, ids)
-	return phrase.AlreadyFired(words.Count(len(fired), "delivery", "deliveries"), slices.Collect(maps.Values(fired))...), err
+	return failure.Fired(ctx, st, ids)
 }

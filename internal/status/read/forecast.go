@@ -22,6 +22,7 @@ type Rates struct {
 	DonePerMinute float64  // successful deliveries
 	settled       float64  // what leaves the backlog
 	growth        *float64 // of the backlog since its oldest delivery came, because a burst does not come again
+	outdated      bool     // they are from before the backlog, because workers have hardly reported on it yet
 }
 
 // The tally has whole minutes, and workers add their outcomes to it only with each heartbeat. That does not matter for
@@ -41,6 +42,7 @@ func (b *Backlog) measure(r *Receiver) {
 	succeeded, settled := r.settledSince(begin)
 	r.Rates = Rates{DonePerMinute: succeeded / span, settled: settled / span}
 	began := r.measureSpeedUp(begin, times)
+	r.outdated = began.IsZero() && times.written.Sub(r.WaitsSince) < writeEvery/2
 	if in, _ := b.arrivals(r, samples, began, times); len(samples) > 1 {
 		r.InPerMinute = new(r.withoutNoise(in + b.withdrawnPerMinute(r, samples, began, times)))
 	}
@@ -240,6 +242,7 @@ func (r *Receiver) forecastEnd() {
 	case r.Grows: // readTrend has seen it before the samples could
 		return
 	case waiting == 0 || r.settled == 0:
+	case waiting > r.settled && r.outdated: // a quiet receiver's average doesn't say how fast it can work
 	case waiting <= r.settled, r.growth == nil: // a short queue is never empty while deliveries arrive
 		minutes = waiting / r.settled
 	case *r.growth >= 0:

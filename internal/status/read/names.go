@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
@@ -24,6 +25,7 @@ type Names struct {
 	Registry *waybill.Registry
 	Renames  Renames
 
+	namespace     string
 	processes     []store.Process             // the most reliable first
 	subscriptions []subscription.Subscription // can be nil
 	pauses        []store.Pause               // can be nil
@@ -49,9 +51,12 @@ func NamesOf(ctx context.Context, st store.Store) (*Names, error) {
 	registry := st.Info().Registry
 	return &Names{
 		Registry: registry, Renames: renamesOf(registry, processes),
-		processes: processes, subscriptions: subscriptions, pauses: pauses,
+		namespace: st.Info().Namespace, processes: processes, subscriptions: subscriptions, pauses: pauses,
 	}, nil
 }
+
+// Advise makes the commands in a text apply to this store, wherever they are pasted.
+func (n *Names) Advise(text string) string { return command.In(n.namespace, text) }
 
 // Subscriptions returns none if the role may not read them.
 func Subscriptions(ctx context.Context, st store.Store) ([]subscription.Subscription, error) {

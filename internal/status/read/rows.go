@@ -30,6 +30,15 @@ func EachDelivery(ctx context.Context, st store.Store, filter store.Filter, visi
 	if filter.Since.IsZero() {
 		filter.Since = time.Unix(0, 0) // without a time, stores can leave out old ones
 	}
+	if len(filter.IDs) > PageSize { // each page would look them all up
+		ids := slices.Compact(slices.Sorted(slices.Values(filter.IDs)))
+		for _, filter.IDs = range slices.Backward(slices.Collect(slices.Chunk(ids, PageSize))) {
+			if err := EachDelivery(ctx, st, filter, visit); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	for {
 		page, err := st.Deliveries(ctx, filter)
 		if err != nil {
@@ -197,3 +206,8 @@ func SearchID(ctx context.Context, st store.Store, at time.Time, low, slack int6
 
 // ChunkTimeout limits one transaction of an action, because a row can be locked for hours.
 const ChunkTimeout = 10 * time.Second
+
+// StillWaiting is the error of ops.Attempt if the retry has taken effect, but no attempt has ended in time.
+type StillWaiting string
+
+func (e StillWaiting) Error() string { return string(e) }

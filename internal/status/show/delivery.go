@@ -85,7 +85,7 @@ func Explain(
 		if err := warnOfFailureEvent(ctx, st, d); err != nil {
 			return nil, err
 		}
-		d.Pause = now.PauseOf(d.Receiver)
+		d.Fix, d.Pause = now.Advise(d.Fix), now.PauseOf(d.Receiver)
 		if d.LostRuns > 0 { // the history does not have them
 			d.Text += fmt.Sprintf("; %s ended without an outcome, because a worker was killed or lost the database",
 				words.Count(d.LostRuns, "earlier run", "earlier runs"))

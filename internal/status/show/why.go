@@ -49,12 +49,15 @@ func describe(now *read.Overview, d *Explained) (text, fix string) {
 		if d.Status == waybill.Cancelled {
 			fix = command.RetryCancelled(d.ID)
 		}
+		if read.IsHandled(d.Delivery) { // a retry could ship what has been refunded
+			fix = command.ShowEvent(fmt.Sprint(d.EventID))
+		}
 		if read.IsDeletedTask(d.Delivery) {
 			return fmt.Sprintf(d.say("Not delivered to %s: the task was deleted in Asynq at %s"), to, now.UTC(d.SettledAt)), ""
 		}
 		text += lastError(d)
 		if d.BlockedBy != 0 {
-			text += "; " + describeBlock(d)
+			text += "; " + describeBlock(now, d)
 		}
 		return text, fix
 	case waybill.Running:
@@ -99,7 +102,7 @@ func describeRun(now *read.Overview, d *Explained) (text, fix string) {
 		text = fmt.Sprintf("%s started it at %s and then stopped sending heartbeats; it %s after %s",
 			worker, now.UTC(d.TakenAt), next, now.UTC(d.LeaseEndsAt))
 		if now.IsLost(d.ClaimedBy) {
-			text += ", or after `bridge retry --lost`"
+			text += now.Advise(", or after `bridge retry --lost" + command.Deliveries(d.ID) + "`")
 		}
 		return text, command.Status
 	}
@@ -115,7 +118,7 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 		return describeUnplanned(now, d)
 	}
 	if d.BlockedBy != 0 {
-		return describeBlock(d), command.RetryAndWait(d.BlockedBy)
+		return describeBlock(now, d), command.RetryAndWait(d.BlockedBy)
 	}
 	if why, fix := missing(now, d.Receiver); why != "" {
 		return why, fix
@@ -133,7 +136,7 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 			command.Retry(d.ID) + " --now"
 	case killed.IsAside(d.Delivery) && d.AvailableAt.After(now.At): // a retry could only crash another worker
 		why = fmt.Sprintf("it may be what crashed its workers, so it is set aside until %s; "+
-			"if their logs point to it, fix the cause or run `%s`", now.UTC(d.AvailableAt), command.Cancel(d.ID))
+			"if their logs point to it, fix the cause or run `%s`", now.UTC(d.AvailableAt), now.Advise(command.Cancel(d.ID)))
 		return why, command.Status
 	case read.IsNotRun(d.LastError):
 		reason := phrase.Brief(strings.TrimPrefix(d.LastError, store.NotRun))
@@ -205,8 +208,8 @@ func missing(now *read.Overview, receiver string) (why, fix string) {
 }
 
 // describeBlock is for a delivery that blocks its key, or waits behind such a one.
-func describeBlock(d *Explained) string {
-	skip := "run `" + command.Dismiss(d.BlockedBy) + "` to skip"
+func describeBlock(now *read.Overview, d *Explained) string {
+	skip := "run `" + now.Advise(command.Dismiss(d.BlockedBy)) + "` to skip"
 	if d.BlockedBy == d.ID {
 		return fmt.Sprintf("it is blocking its key, and %s waiting behind it; %s it",
 			phrase.For(d.Receiver).Count(d.Wait.Behind, "delivery is", "deliveries are"), skip)

@@ -50,7 +50,7 @@ func TestTheStatusNamesASuspectThatIsSetAside(t *testing.T) {
 			b.check(err)
 			text := fmt.Sprintf("%+v", report.Problems)
 			// A cancel is only advised if the crashed workers have finished other videos.
-			if !strings.Contains(text, evidence) || (before > 0 && !strings.Contains(text, fmt.Sprint("bridge cancel ", before+1))) {
+			if !strings.Contains(text, evidence) || (before > 0 && !strings.Contains(text, fmt.Sprint("bridge --namespace waybill cancel delivery ", before+1))) {
 				b.Errorf("the problems are %s", text)
 			}
 		})
@@ -68,7 +68,7 @@ func TestRetryOfLostRunsFreesASuspectThatIsSetAside(t *testing.T) {
 			b.pass(80 * time.Second)
 			report, err := ops.Status(b.ctx, b.store, nil)
 			b.check(err)
-			if text := fmt.Sprintf("%+v", report.Problems); !strings.Contains(text, "bridge retry --lost --receiver video") {
+			if text := fmt.Sprintf("%+v", report.Problems); !strings.Contains(text, "bridge --namespace waybill retry --lost --receiver video") {
 				b.Errorf("the problems are %s", text)
 			}
 			if n, err := ops.Retry(b.ctx, b.store, store.Filter{Receiver: "video"}, ops.Action{Lost: true}); n != 1 || err != nil {

@@ -115,7 +115,7 @@ func TestQuarantineEnds(t *testing.T) {
 		o := options{quarantine: true, kubernetes: true, sqlite: true, taskTypes: taskTypes}
 		scenario(t, name, o, func(b *testBundle) {
 			b.loop(3 * time.Minute)
-			b.wantProblem("quarantined", "thumb", "bridge resume")
+			b.wantProblem("quarantined", "thumb", "bridge --namespace waybill resume")
 
 			kills := b.killCount() + 1
 			b.killWorkers(1)

@@ -47,7 +47,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 	scenario(t, "a crashing receiver", options{sqlite: true, kubernetes: true}, func(b *testBundle) {
 		b.loop(3 * time.Minute)
 		b.wantEverHeld("")
-		b.wantProblem("crashing", "They were running thumb (", "If the logs point", "bridge pause --reason crashes --receiver thumb")
+		b.wantProblem("crashing", "They were running thumb (", "If the logs point", "bridge --namespace waybill pause --reason crashes --receiver thumb")
 		_, err := ops.Pause(b.ctx, b.store, store.PauseRequest{Receiver: "thumb", Reason: "crashes"})
 		b.check(err)
 		b.wantNoProblem("crashing")
@@ -64,7 +64,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		b.start(1)
 		b.pass(time.Minute)
 		b.wantProblem("crashing", "thumb (3 lost, 0 finished)", "video (3 lost, 0 finished)", "pause them in turn",
-			"bridge pause --reason crashes --receiver thumb", "bridge pause --reason crashes --receiver video")
+			"bridge --namespace waybill pause --reason crashes --receiver thumb", "bridge --namespace waybill pause --reason crashes --receiver video")
 	})
 	scenario(t, "a rollback", options{sqlite: true, kubernetes: true}, func(b *testBundle) {
 		b.loop(2 * time.Minute)
@@ -78,7 +78,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		b.fire(3, video(0))
 		b.start(1)
 		b.pass(time.Minute)
-		b.wantProblem("crashing", "video (3 lost, 3 finished)", "Delivery 1 has lost 3 runs", "bridge cancel 1 --running")
+		b.wantProblem("crashing", "video (3 lost, 3 finished)", "Delivery 1 has lost 3 runs", "bridge --namespace waybill cancel delivery 1 --running")
 		_, _, err := ops.Cancel(b.ctx, b.store, store.Filter{IDs: []int64{1}}, ops.Action{Running: true})
 		b.check(err)
 		b.wantNoProblem("crashing")
@@ -91,7 +91,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		_, err := ops.Retry(b.ctx, b.store, store.Filter{}, ops.Action{Lost: true})
 		b.check(err)
 		b.pass(20 * time.Second)
-		b.wantProblem("isolated", "video has 5 deliveries", "bridge retry --now --receiver video")
+		b.wantProblem("isolated", "video has 5 deliveries", "bridge --namespace waybill retry --now --receiver video")
 		_, err = ops.Retry(b.ctx, b.store, store.Filter{Receiver: "video"}, ops.Action{Waiting: true})
 		b.check(err)
 		b.wantNoProblem("isolated")

@@ -50,7 +50,7 @@ var _ = register([]Incident{{
 			s.run(succeeded)
 		})
 	}),
-	Advice: []Advice{{Command: "cancel 1 --running"}},
+	Advice: []Advice{{Command: "cancel delivery 1 --running"}},
 }, {
 	Kind: problem.Quarantined, Cause: "a receiver", setups: ordinary,
 	begin:  fireAgo(time.Minute, func(s *Shop) { s.pause(s.Receiver, store.Quarantined, time.Hour) }),
@@ -74,5 +74,5 @@ var _ = register([]Incident{{
 		s.run(succeeded)
 		s.delivered.Store(0)
 	}),
-	Advice: []Advice{{Command: "retry --now", Delivers: 1}, {From: showFirst, Command: "retry 1 --now", Delivers: 1}},
+	Advice: []Advice{{Command: "retry --now", Delivers: 1}, {From: showFirst, Command: "retry delivery 1 --now", Delivers: 1}},
 }})

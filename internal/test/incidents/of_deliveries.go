@@ -74,7 +74,7 @@ var _ = register([]Incident{{
 }, {
 	Kind: problem.Failing, Cause: "tasks without attempts", setups: outboxes, Leaves: problem.Failed,
 	begin: failForGood, repair: after(5 * time.Minute),
-	Advice: []Advice{{Command: "list --status failed", Shows: failed.Error}, {Command: "retry --now", Delivers: 10}},
+	Advice: []Advice{{Command: "list --status failed", Shows: failed.Error}, {Command: "retry --queue", Delivers: 10}},
 }, {
 	Kind: problem.Failed, Cause: "one delivery",
 	begin: func(s *Shop) {
@@ -101,10 +101,10 @@ var _ = register([]Incident{{
 	Kind: problem.Blocked, Cause: "one key", flow: &waybill.Flow{Ordered: true},
 	begin: func(s *Shop) { s.block(s.Key) },
 	Advice: []Advice{
-		{Command: "cancel", Delivers: 2}, {Command: "retry 1", Delivers: 3},
+		{Command: "cancel", Delivers: 2}, {Command: "retry delivery 1", Delivers: 3},
 		{From: showFirst, Command: "cancel", Delivers: 2}, {From: showFirst, Command: "retry --wait", Delivers: 3},
 		{From: showSecond, Command: "cancel", Delivers: 2}, {From: showSecond, Command: "retry --wait", Delivers: 3},
-		{From: "retry --wait 2", Command: "retry --wait 1", Delivers: 3},
+		{From: "retry --wait 2", Command: "retry --wait delivery 1", Delivers: 3},
 	},
 }, {
 	Kind: problem.Blocked, Cause: "two keys", flow: &waybill.Flow{Ordered: true},
@@ -148,7 +148,7 @@ var _ = register([]Incident{{
 		s.fire(1)
 		s.run(succeeded)
 	},
-	Advice: []Advice{{From: "retry --wait 1", Command: "retry 1 --status succeeded", Delivers: 1}},
+	Advice: []Advice{{From: "retry --wait 1", Command: "retry --wait --status succeeded", Delivers: 1}},
 }, {
 	Cause: "a replaced delivery", flow: &waybill.Flow{Ordered: true, Latest: true},
 	begin:  fireAgo(time.Second, (*Shop).Work),

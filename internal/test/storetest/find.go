@@ -156,6 +156,16 @@ var findEventsCases = []testCase{
 			b.finds(store.Search{Path: c.path, Value: c.value}, want...)
 		}
 	}},
+	{"reads a number in a path as an index or as a name", func(b *testBundle) {
+		b.setup()
+		ids := b.fire(
+			waybill.Event{Name: "raw", Payload: json.RawMessage(`{"items":[{"sku":"a"},{"sku":"b"}]}`)},
+			waybill.Event{Name: "raw", Payload: json.RawMessage(`{"items":{"0":{"sku":"a"}}}`)})
+		b.finds(store.Search{Path: []string{"items", "0", "sku"}, Value: "a"}, ids[1], ids[0])
+		b.finds(store.Search{Path: []string{"items", "1", "sku"}, Value: "b"}, ids[0])
+		b.finds(store.Search{Path: []string{"items", "-1", "sku"}, Value: "b"}, ids[0])
+		b.finds(store.Search{Path: []string{"items", "2", "sku"}, Value: "b"})
+	}},
 	{"finds an event beside payloads that databases cannot parse", func(b *testBundle) {
 		b.setup()
 		search := store.Search{Path: []string{"a"}, Value: "wanted"}

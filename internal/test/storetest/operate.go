@@ -43,6 +43,17 @@ func selections(rows []Row) []selection {
 }
 
 var cancelCases = []testCase{
+	{"a time selects finished deliveries by their end, and others by their due time", func(b *testBundle) {
+		b.setup("a", "b")
+		b.SetClock(-3 * hour)
+		b.fire(parcel{})
+		b.SetClock(0)
+		b.cancel(store.Filter{Receiver: "a"}, 1, 0)
+		found, err := b.Store.Deliveries(b.Context(), store.Filter{Since: b.now().Add(-hour)})
+		if err != nil || len(found) != 1 || found[0].Receiver != "a" {
+			b.Errorf("got %+v and %v, want only the cancelled one", found, err)
+		}
+	}},
 	{"cancels pending rows and counts those in progress", func(b *testBundle) {
 		b.setup("a", "b", "c", "d")
 		event := b.fire(parcel{})[0]

@@ -31,7 +31,7 @@ func (s *scenario) followAdvice() (ran bool) {
 	}
 	for _, fix := range slices.Sorted(maps.Keys(fixes)) {
 		for line := range strings.SplitSeq(fix, " && ") {
-			if !changesNothing.MatchString(line) {
+			if line = strings.Replace(line, " --namespace waybill", "", 1); !changesNothing.MatchString(line) {
 				s.count("advised commands")
 				s.runAdvised(line)
 				ran = true

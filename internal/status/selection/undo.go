@@ -1,0 +1,94 @@
+package selection
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
+)
+
+// A cancel can't be undone by repeating its filter, which also selects whatever else has been cancelled, and its ids can
+// be too many to paste. But each chunk's record lists its deliveries. So an operator's cancel gives its records one
+// correlation id, which is the time when it began, and thus also says where to look for them.
+
+const cancelIDLayout = "20060102T150405.000000Z"
+
+// Cancel is ops.Cancel that also returns its id for ByUndo, if it has ended unfinished deliveries. Dismissed ones can't
+// become failed again, so that has no undo.
+func Cancel(
+	ctx context.Context, st store.Store, filter store.Filter, action ops.Action,
+) (cancelled, busy int, id string, err error) {
+	now, err := st.Now(ctx)
+	if err != nil {
+		return 0, 0, "", err
+	}
+	dismissed := 0
+	if action.Failed && !action.DryRun {
+		failed := filter
+		failed.Status = waybill.Failed
+		if err := read.EachDelivery(ctx, st, failed, func(store.Delivery) { dismissed++ }); err != nil {
+			return 0, 0, "", err
+		}
+	}
+	id = now.UTC().Format(cancelIDLayout)
+	cancelled, busy, err = ops.Cancel(waybill.WithCorrelation(ctx, id), st, filter, action)
+	if action.DryRun || filter.Status == waybill.Failed || cancelled <= dismissed {
+		id = ""
+	}
+	return cancelled, busy, id, err
+}
+
+// IsCancelID reports whether a record's correlation id is from Cancel.
+func IsCancelID(id string) bool {
+	_, err := time.Parse(cancelIDLayout, id)
+	return err == nil
+}
+
+// ByUndo restricts a filter to the unfinished deliveries that a cancel has ended, except those that have been cancelled
+// again since.
+func ByUndo(ctx context.Context, st store.Store, id string, filter *store.Filter) error {
+	began, err := time.Parse(cancelIDLayout, id)
+	if err != nil {
+		return input.Errorf("%.100q isn't the id of a cancel: use the one that the cancel has printed", id)
+	}
+	if filter.IDs != nil || filter.State != "" || (filter.Status != "" && filter.Status != waybill.Cancelled) {
+		return input.Errorf("an undo selects its own deliveries: leave out the ids and the status")
+	}
+	page := store.EventFilter{Name: read.ActionEvent, Limit: 100}
+	if page.After, err = read.IDBefore(ctx, st, began.Add(-time.Hour)); err != nil { // ids are only nearly in order
+		return err
+	}
+	cancelled := map[int64]bool{}
+	for {
+		records, err := st.Events(ctx, page)
+		if err != nil {
+			return err
+		}
+		for _, record := range records {
+			var did struct{ Cancelled []int64 }
+			_ = json.Unmarshal(record.Payload, &did) // a record without its payload lists nothing
+			for _, delivery := range did.Cancelled {
+				if delete(cancelled, delivery); record.CorrelationID == id {
+					cancelled[delivery] = true
+				}
+			}
+			page.After = record.ID
+		}
+		if len(records) < page.Limit {
+			break
+		}
+	}
+	if len(cancelled) == 0 {
+		return input.NotFoundf("the cancel %s has left nothing to undo in the namespace %s: check both, "+
+			"or select the deliveries with --status cancelled and --since", id, st.Info().Namespace)
+	}
+	filter.IDs, filter.Status = slices.Sorted(maps.Keys(cancelled)), waybill.Cancelled
+	return nil
+}

@@ -1,0 +1,48 @@
+package incidents
+
+import (
+	"fmt"
+
+	"github.com/waybill-go/waybill/internal/status/problem"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/sqlite"
+)
+
+// OtherNamespace has bystanders with the same names and ids as the shop's deliveries.
+const OtherNamespace = "staging"
+
+// AddBystanders adds what no advice may change: another namespace, and the shop's own deliveries from ten days ago, of which
+// one has failed, one was cancelled and one has succeeded. It returns a function that describes them, or nil if the shop
+// isn't in SQLite.
+func (s *Shop) AddBystanders() (describe func() string) {
+	if s.incident.ownServer != "" {
+		return nil
+	}
+	ctx := s.t.Context()
+	other, err := sqlite.Open(ctx, s.path, s.registryWith(nil), sqlite.Options{Namespace: OtherNamespace, Logger: quiet})
+	s.must(err)
+	s.t.Cleanup(func() { other.Close() })
+	s.fireIn(other, s.Key, 3)
+
+	old := []int64{1001, 1002, 1003}
+	s.fireIn(s.program, "bystander", 1) // they need an event with a payload
+	for i, outcome := range []string{"failed", "cancelled", "succeeded"} {
+		s.Exec(`INSERT INTO waybill_history (delivery_id, event_id, receiver, target, outcome, attempts, max_attempts, starts,
+			target_digest, due_at, claimed_at, ended_at, claimed_by, answer, error)
+			SELECT ?, max(id), ?, 'bystander', ?, 1, 1, 1, x'00', ?, 0, ?, '', '', 'long ago' FROM waybill_event`,
+			old[i], s.Receiver, outcome, s.now().Add(-10*day), s.now().Add(-10*day))
+	}
+	s.Exec(`DELETE FROM waybill_delivery WHERE event_id = (SELECT max(id) FROM waybill_event)`)
+	if s.incident.Kind == problem.Failed { // that problem counts the old failure too
+		old = old[1:]
+	}
+	return func() string {
+		own, err := s.program.Deliveries(ctx, store.Filter{IDs: old})
+		s.must(err)
+		others, err := other.Deliveries(ctx, store.Filter{})
+		s.must(err)
+		events, err := other.Events(ctx, store.EventFilter{}) // each action records one
+		s.must(err)
+		return fmt.Sprintf("%+v\n%+v\n%d events", own, others, len(events))
+	}
+}
