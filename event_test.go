@@ -145,7 +145,7 @@ func TestDecodeErrorsNameTheFieldAndTheRemedy(t *testing.T) {
 		`{"at": "2030-01-31"}`:                                {"field at: ", offset},
 		`{"raw": ` + naive + `, "at": ` + naive + `}`:         {"field at: "},
 		`{"parts": [{}, {"parts": [{"at": ` + naive + `}]}]}`: {"field parts[1].parts[0].at: "},
-		`{"byCity": {"Ulm": {"at": 17983568}}}`:               {"field byCity.Ulm.at: "},
+		`{"byCity": {"Ulm": {"at": 17983568}}}`:               {"field byCity.*.at: "},
 		`{"label": "\\x00"}`:                                  {"field label: ", "base64"},
 		`{"insured": "7"}`:                                    {"order: field insured: json: "},
 		`{"pair": {"a":1,"b":2}}`:                             {"field pair: a and b differ"},
@@ -163,7 +163,7 @@ func TestDecodeErrorsNameTheFieldAndTheRemedy(t *testing.T) {
 	if strings.Contains(fmt.Sprint(err), "order.insured") {
 		wantError(t, err, "field insured: ")
 	} else {
-		wantError(t, err, "field byCity.Ulm.at: ")
+		wantError(t, err, "field byCity.*.at: ")
 	}
 	text, err := waybill.Decode[string](waybill.NewRegistry("shop"), &waybill.Event{Payload: payload(`"{}"`)})
 	if text != "{}" || err != nil {

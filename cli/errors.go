@@ -32,6 +32,10 @@ func (a *app) errorsCommand() *cobra.Command {
 Errors that differ only in numbers, ids, times or quoted values are grouped as one cause, and
 the newest of them is shown as the example. At most the newest 100,000 attempts are read.
 
+What a URL or a command has answered isn't part of its error, which only has letters such as
+"(answer kqzt)" to tell different answers apart. To read one, run
+'bridge show DELIVERY --show-payload'.
+
 ATTEMPTS counts the failed attempts, and the runs that found their destination unavailable.
 FAILED counts the deliveries that have failed for good. For an Outbox, TYPE lists the types of
 the tasks or messages that had the error.`,

@@ -20,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/ops"
 )
 
@@ -42,7 +43,7 @@ func TestStatusOnPages(t *testing.T) {
 			case receiver == "crm.notify" && order > 40:
 				return failure("POST https://crm.example/…: connection refused")
 			case receiver == "search.index" && order == 13:
-				return waybill.Permanent(errors.New("POST https://search.example/…: 400 Bad Request: total must be a number"))
+				return waybill.Permanent(errors.New("POST https://search.example/…: 400 Bad Request (answer kqzt)"))
 			}
 			return nil
 		}},
@@ -76,10 +77,9 @@ func TestStatusOnPages(t *testing.T) {
 
 // failure is the error of an attempt. The wait until the next one has no random part, and
 // does not end at the same moment as another wait.
-type failure string
-
-func (f failure) Error() string              { return string(f) }
-func (failure) Retry() (time.Duration, bool) { return 59500 * time.Millisecond, false }
+func failure(text string) error {
+	return secrets.WithText(waybill.RetryAfter(59500*time.Millisecond), text)
+}
 
 // statusAfter returns the status of a shop with an order each 6 seconds. Heartbeats are at
 // other moments.

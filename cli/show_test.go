@@ -45,16 +45,16 @@ func TestLook(t *testing.T) {
 DELIVERY  EVENT  NAME          RECEIVER      ATTEMPTS  STATUS (UTC)            ERROR
 6         2      order.placed  audit.log     0 of 20   pending since 11:47:55
 5         2      order.placed  mail.receipt  1 of 20   succeeded at 11:47:55
-4         2      order.placed  crm.sync      1 of 1    failed at 11:47:55      sh exited with code 3: no such customer
+4         2      order.placed  crm.sync      1 of 1    failed at 11:47:55      sh exited with code 3 (answer pmtb)
 3         1      order.placed  audit.log     0 of 20   pending since 11:47:54
 there are more: repeat the command with --after 3
 $ bridge list --after 3
 DELIVERY  EVENT  NAME          RECEIVER      ATTEMPTS  STATUS (UTC)           ERROR
 2         1      order.placed  mail.receipt  1 of 20   succeeded at 11:47:55
-1         1      order.placed  crm.sync      1 of 1    failed at 11:47:55     sh exited with code 3: no such customer
+1         1      order.placed  crm.sync      1 of 1    failed at 11:47:55     sh exited with code 3 (answer pmtb)
 $ bridge list --status failed --receiver crm.sync --event 2
 DELIVERY  EVENT  NAME          RECEIVER  ATTEMPTS  STATUS (UTC)        ERROR
-4         2      order.placed  crm.sync  1 of 1    failed at 11:47:55  sh exited with code 3: no such customer
+4         2      order.placed  crm.sync  1 of 1    failed at 11:47:55  sh exited with code 3 (answer pmtb)
 $ bridge list --event order.plcaed
 bridge: no receiver and no new event has the name "order.plcaed": correct it, or search with since for older events; known names: order.placed
 exit status 1
@@ -65,27 +65,29 @@ $ bridge list --event order.placed --status running
 no deliveries
 $ bridge errors
 RECEIVER  ATTEMPTS  FAILED  FIRST (UTC)  LAST (UTC)  DELIVERY  ERROR
-crm.sync         2       2     11:47:55    11:47:55         4  sh exited with code 3: no such customer
+crm.sync         2       2     11:47:55    11:47:55         4  sh exited with code 3 (answer pmtb)
 $ bridge running
 no worker is running
 
 RECEIVER   RUNNING  LONGEST  WAITING  OLDEST
 audit.log        0        -        2  303 ms
 $ bridge show delivery 1
-Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3: no such customer
+Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer pmtb)
 next: bridge retry --wait delivery 1
 
 delivery 1 of event 1 (order.placed), recorded at 2026-12-17 11:47:54 UTC
 
 ATTEMPT  TIME (UTC)           TOOK   WORKER    OUTCOME  ANSWER
-1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3: no such customer
+1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3 (answer pmtb); exit status 3: [hidden]
+
+An answer can quote the payload, so add --show-payload to read it.
 $ bridge show event 1
 event 1: order.placed, recorded at 2026-12-17 11:47:54 UTC
 correlation id  UUID
-header request  7
+header request  [hidden]
 payload         50 bytes, see --show-payload
 
-delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3: no such customer
+delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer pmtb)
 delivery 2: Delivered to mail.receipt at 11:47:55 UTC, 230 ms after the event, first attempt, exit status 0
 delivery 3: Not delivered to audit.log yet: no relay is running for the lane audit
 $ bridge show --payload customer.email=ann@example.org --since 1h --show-payload
@@ -101,7 +103,7 @@ payload
   }
 }
 
-delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3: no such customer
+delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer pmtb)
 delivery 2: Delivered to mail.receipt at 11:47:55 UTC, 230 ms after the event, first attempt, exit status 0
 delivery 3: Not delivered to audit.log yet: no relay is running for the lane audit
 searched the events since 2026-12-17 10:47:55 UTC for customer.email=ann@example.org: found 1 event
@@ -116,9 +118,11 @@ next: bridge relay --lane default
 delivery 1 of event 1 (order.placed), recorded at 2026-12-17 11:47:54 UTC
 
 ATTEMPT  TIME (UTC)           TOOK   WORKER    OUTCOME  ANSWER
-1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3: no such customer
+1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3 (answer pmtb); exit status 3: [hidden]
 -        2026-12-17 11:47:56  -      -         retried  by USER: back
 1        2026-12-17 11:47:56  -      -         next     -
+
+An answer can quote the payload, so add --show-payload to read it.
 `)
 	})
 }
@@ -146,6 +150,27 @@ func TestHostileText(t *testing.T) {
 }
 
 // A payload can be confidential, so no command prints it unless it is asked to.
+func TestHeadersAndAnswersAreGuardedLikeThePayload(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupLook(t, "SECRET")
+		b.succeeds("fire", "order.placed", "--payload", `{"id":1}`, "--header", "Authorization=TOKEN", "--correlation-id", "req-1")
+		for args, secret := range map[string]string{
+			"show event 3": "TOKEN", "show --payload id=1": "TOKEN", "show --correlation-id req-1": "TOKEN",
+			"show delivery 1": "SECRET", "show event 1 --json": "SECRET", "list --json": "SECRET",
+		} {
+			for _, flag := range []string{"", " --json", " --show-payload"} {
+				if got := b.succeeds(strings.Fields(args + flag)...).out; strings.Contains(got, secret) != (flag == " --show-payload") {
+					t.Errorf("%s%s:\n%s", args, flag, got)
+				}
+			}
+		}
+		if got := b.succeeds("errors", "--json").out; strings.Contains(got, "SECRET") {
+			t.Errorf("the errors are %s", got)
+		}
+	})
+}
+
 func TestPayloadIsHidden(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

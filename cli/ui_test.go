@@ -19,6 +19,24 @@ func TestDashboardWithoutUsersStaysLocal(t *testing.T) {
 	}
 }
 
+func TestUsersBehindAProxyCanSeePayloads(t *testing.T) {
+	t.Parallel()
+	f := uiFlags{listen: "127.0.0.1:8080", headerPayloads: true}
+	if _, err := f.who(nil); err == nil {
+		t.Error("--user-header-payloads is accepted alone")
+	}
+	f.header = "X-User"
+	who, err := f.who(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request := httptest.NewRequest("GET", "http://127.0.0.1:8080/", nil)
+	request.Header.Set("X-User", "ann")
+	if user, _ := who(request); !user.Payloads {
+		t.Errorf("got %+v", user)
+	}
+}
+
 func TestDocumentedProxyHeader(t *testing.T) {
 	t.Parallel()
 	who, err := uiFlags{listen: "127.0.0.1:8080", header: documented(t, "operate/dashboard.md", `--user-header ([\w-]+)`)}.who(nil)

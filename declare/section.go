@@ -172,7 +172,7 @@ var otherWords = []struct{ field, words, remedy string }{
 	{"cron", "spec when", ""},
 	{"cron", "timezone time_zone tz cron_tz zone location",
 		"put the zone into cron, as in cron: 'CRON_TZ=Europe/Berlin 0 6 * * *'"},
-	{"http", "method headers sign wait_while_down",
+	{"http", "method headers forward_headers sign wait_while_down",
 		"it only works inside http, as in http: {url: 'https://crm.example', method: PUT}"},
 	{"exec", "dir env defer_for permanent_exit",
 		"it only works inside exec, as in exec: {command: [upload], dir: /srv}"},

@@ -174,7 +174,8 @@ var (
 	jsonBegins  = regexp.MustCompile(`[{\[]\s*"`)
 	// numbered matches words with a digit: numbers, ids, times and addresses. It keeps the
 	// numbers of statuses, because they are causes.
-	numbered = regexp.MustCompile(`(?i)(\b(?:(?:status|code|http|sqlstate|answer was)[ :=(]*)+\w+)|[\w.:+-]*\d[\w.:+-]*`)
+	numbered = regexp.MustCompile(`(?i)(\b(?:(?:status|code|http|sqlstate|answer was)[ :=(]*)+\w+` +
+		`|: [1-5]\d\d(?: \(answer|$))|[\w.:+-]*\d[\w.:+-]*`)
 )
 
 // causeOf returns an error text without what differs between two errors of the same cause.

@@ -1,10 +1,15 @@
 package web
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -13,9 +18,16 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/engine/record"
+	"github.com/waybill-go/waybill/internal/feature/incoming"
+	"github.com/waybill-go/waybill/internal/feature/killed"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/internal/text/visible"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/worker/httpreceiver"
+	"github.com/waybill-go/waybill/worker/webhooks"
 )
 
 // onEachStore runs a test with a dashboard, a relay and a worker.
@@ -35,12 +47,12 @@ func onEachStore(t *testing.T, reg *waybill.Registry, test func(b *testBundle, s
 	}, stores.Options{Namespace: "shop"})
 }
 
-func TestCopiesOfPayloadsAreHidden(t *testing.T) {
+func TestReceiversTextsAreHidden(t *testing.T) {
 	reg := waybill.NewRegistry("shop")
 	for key, run := range map[string]func(d *waybill.Delivery) error{
 		"decodes": func(d *waybill.Delivery) error {
 			_, err := waybill.Decode[struct{ Card time.Time }](reg, d.Event)
-			return err
+			return fmt.Errorf("%w, in %s", err, d.Event.Payload)
 		},
 		"echoes": func(d *waybill.Delivery) error {
 			return fmt.Errorf("refused %q and %v", d.Event.Payload, d.Event.Headers)
@@ -74,7 +86,7 @@ func TestCopiesOfPayloadsAreHidden(t *testing.T) {
 			check(page, func(user string) answer { return b.get(user, page) })
 			check("api/"+page, func(user string) answer { return b.get(user, "api/"+page) })
 		}
-		b.shows(b.get("rita", ""), 200, "decode the payload of", "refused", "busy with")
+		b.shows(b.get("rita", ""), 200, "decode the payload of", "[hidden]: deferred for 1h0m0s")
 		for _, link := range b.get("oscar", "errors").links(t, &url.URL{Path: "/errors"}) {
 			if link.Path == "/retry" {
 				b.shows(b.get("oscar", "api"+link.String()), 200, `"count":1`)
@@ -82,9 +94,15 @@ func TestCopiesOfPayloadsAreHidden(t *testing.T) {
 		}
 		b.shows(b.get("oscar", "api/deliveries?q=error:SECRET"), 200, `"deliveries":[]`)
 		b.shows(b.get("oscar", "api/retry?q=error:SECRET"), 200, `"count":0`)
-		b.shows(b.get("oscar", "api/retry?q=error:refused"), 200, `"count":1`)
+		b.shows(b.get("oscar", "api/retry?q=error:refused"), 200, `"count":0`)
+		b.shows(b.get("oscar", "api/retry?q=error:time.ParseError"), 200, `"count":1`)
 		b.shows(b.post("ada", "api/cancel", "reason=x&q=status:failed+error:SECRETtoken"), 200, `"count":1`)
 		check("the recorded action", func(user string) answer { return b.get(user, "event/2") })
+		b.shows(b.get("oscar", "api/event/2"), 200, `"by":"ada"`, `"reason":"x"`, `"error":"[hidden]"`)
+		if got := b.get("oscar", "actions"); got.status != 200 || strings.Contains(got.body, "SECRET") {
+			t.Errorf("the actions are %s", got.text())
+		}
+		b.shows(b.get("oscar", "api/deliveries?q=filter.error=SECRETtoken"), 403)
 		failed, err := st.Deliveries(ctx, store.Filter{Status: waybill.Failed})
 		if err != nil || len(failed) != 1 {
 			t.Fatalf("failed: %v, %v", failed, err)
@@ -93,40 +111,81 @@ func TestCopiesOfPayloadsAreHidden(t *testing.T) {
 	})
 }
 
-// Without the event, it is unknown what an error quotes.
-func TestAnEventThatWasDeletedByHand(t *testing.T) {
-	inBubble(t, func(b *testBundle) {
-		failed := b.incident()
-		if _, err := b.store.DB().ExecContext(b.t.Context(), "DELETE FROM waybill_event"); err != nil {
-			t.Fatal(err)
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// Each receiver fails for two reasons, with three events that have different payloads.
+func TestErrorsStayApartWithoutPayloads(t *testing.T) {
+	reason := func(payload []byte) string {
+		if bytes.Contains(payload, []byte("ann")) {
+			return "unknown"
 		}
-		for _, page := range []string{"", "errors", "deliveries", "delivery/" + path(failed.ID)} {
-			b.shows(b.get("ada", page), 200, "crm.example/orders: 503")
-			b.shows(b.get("rita", "api/"+page), 200, "503 Service Unavailable [hidden]")
+		return "blocked"
+	}
+	refusing := &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+		payload, _ := io.ReadAll(r.Body)
+		body := fmt.Sprintf(`{"error":%q,"request":%s}`, reason(payload), payload)
+		return &http.Response{StatusCode: http.StatusUnprocessableEntity, Body: io.NopCloser(strings.NewReader(body))}, nil
+	})}
+	post, err := httpreceiver.New(httpreceiver.Config{URL: "https://crm.example/in", Client: refusing})
+	if err != nil {
+		t.Fatal(err)
+	}
+	reg, once := waybill.NewRegistry("shop"), waybill.Options{MaxAttempts: 1}
+	reg.Add(waybill.Receiver{Key: "url", Event: "e", Options: once, Run: post})
+	reg.Add(waybill.Receiver{Key: "go", Event: "e", Options: once, Run: func(_ context.Context, d *waybill.Delivery) error {
+		return &url.Error{Op: "Post", URL: "https://chat.example/TOKEN?key=TOKEN", Err: errors.New(reason(d.Event.Payload))}
+	}})
+	onEachStore(t, reg, func(b *testBundle, st store.Store) {
+		t, ctx := b.t, b.t.Context()
+		for _, name := range []string{"ann", "bob", "cyd"} {
+			if _, err := st.FireAll(ctx, waybill.Event{Name: "e", Payload: []byte(`{"email":"SECRET` + name + `"}`)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var attempts []store.Attempt
+		poll.Until(t, "six attempts", func() bool {
+			attempts, _ = st.History(ctx, store.HistoryFilter{})
+			return len(attempts) == 6
+		})
+		for _, a := range attempts {
+			if strings.Contains(a.Error, "SECRET") || strings.Contains(a.Error, "TOKEN") {
+				t.Errorf("the stored error is %q", a.Error)
+			}
+			page := "delivery/" + path(a.DeliveryID)
+			if got := b.get("oscar", page).body + b.get("oscar", "api/"+page).body; strings.Contains(got, "SECRET") {
+				t.Errorf("oscar reads the payload: %s", got)
+			}
+			if a.Receiver == "url" {
+				b.shows(b.get("ada", page), 200, "SECRET")
+			}
+		}
+		b.shows(b.get("oscar", "api/errors"), 200,
+			"POST https://crm.example/…: 422 Unprocessable Entity (answer ", `Post \"https://chat.example/…\": [hidden] [type *url.Error]`)
+		counts := map[string]int{}
+		for _, link := range b.get("oscar", "errors").links(t, &url.URL{Path: "/errors"}) {
+			if link.Path == "/retry" {
+				counts[regexp.MustCompile(`"count":\d+`).FindString(b.get("oscar", "api"+link.String()).body)]++
+			}
+		}
+		if counts[`"count":1`] != 2 || counts[`"count":2`] != 2 {
+			t.Errorf("the groups have %v", counts)
 		}
 	})
 }
 
-// The search for an error also finds longer ones, which belong to other events.
-func TestAnErrorIsComparedWithItsOwnEvent(t *testing.T) {
-	inBubble(t, func(b *testBundle) {
-		b.fire(1, waybill.Event{Name: hostile, Payload: []byte(`"Ann"`)})
-		b.fire(1, waybill.Event{Name: hostile, Payload: []byte(`"Anna"`)})
-		const update = "UPDATE waybill_delivery SET last_error = iif(id = 1, 'no Ann', 'no Anna'), available_at = available_at + 9 - id"
-		if _, err := b.store.DB().ExecContext(b.t.Context(), update); err != nil {
-			b.t.Fatal(err)
-		}
-		b.shows(b.get("ada", "api/"), 200, `"no Ann"`)
-		if got := b.get("rita", "api/"); strings.Contains(got.body, "Ann") {
-			t.Errorf("rita reads the payload: %s", got.body)
-		}
-	})
-}
-
-func TestAPayloadThatSaysDeferredIsHidden(t *testing.T) {
+// Package ops finds problems by these texts, and operators need the rest to act.
+func TestWaybillsOwnErrorsAreShown(t *testing.T) {
 	t.Parallel()
-	event := &waybill.Event{Payload: []byte(`{"note":"payment deferred for review"}`)}
-	if shown := withoutCopies("refused: payment deferred for review", event); strings.Contains(shown, "deferred") {
-		t.Errorf("the error is shown as %q", shown)
+	for _, text := range []string{
+		store.NotRun + waybill.ErrLeaseLost.Error(), stored.EndpointError + waybill.ErrTimeout.Error(), stored.StoppedError,
+		killed.AsideError, waybill.ErrStopping.Error(), waybill.ErrCancelled.Error(), waybill.Cancel(nil).Error(),
+		waybill.Snooze(time.Second).Error(), waybill.RetryAfter(time.Second).Error(), fmt.Sprintf(incoming.TooLarge, 1),
+		record.Expiry(waybill.Message{}, time.Hour).Error, webhooks.ErrDeleted.Error(),
+	} {
+		if shown := visible.Error(text); shown != text {
+			t.Errorf("%q is shown as %q", text, shown)
+		}
 	}
 }

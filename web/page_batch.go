@@ -32,7 +32,7 @@ func oneBatch(r *request) (any, error) {
 	}
 	page.Errors = page.Errors[:min(len(page.Errors), pageSize)]
 	if c, conceals := r.Store.(*concealed); conceals {
-		page.Errors = c.causes(r.Context(), page.Errors)
+		page.Errors = c.causes(page.Errors)
 	}
 	page.At, err = r.Store.Now(r.Context())
 	return page, err

@@ -97,7 +97,7 @@ func TestButtonsOfABatchChangeOnlyItsFailures(t *testing.T) {
 			if link.Path == "/retry" {
 				link.RawQuery += "&handled=true"
 			}
-			if link.Path == "/retry" && strings.Contains(cause, "503") || link.Path == "/cancel" && strings.Contains(cause, "invalid") {
+			if cause != "" && (link.Path == "/retry") == strings.Contains(cause, "503") {
 				b.shows(b.post("oscar", link.Path[1:], b.get("oscar", link.String()[1:]).confirmation()), 303)
 			}
 		}

@@ -58,7 +58,7 @@ func TestListQuestionAndActionHaveOneSet(t *testing.T) {
 		fail(6, "timeout after 30s")
 		button := ""
 		for _, link := range b.get("oscar", "errors").links(b.t, &url.URL{Path: "/errors"}) {
-			if link.Query().Get("cause") == "timeout" {
+			if link.Query().Get("cause") == "[hidden]" { // the last row has the rarer error
 				button = link.String()[1:]
 			}
 		}

@@ -91,7 +91,7 @@ func (r *request) failedWith(ctx context.Context, receiver, shown string) (ids [
 	cause := shown
 	if c, conceals := st.(*concealed); conceals && exampleParam.of(r) != 0 {
 		st = c.Store
-		if cause, err = c.wholeError(ctx, exampleParam.of(r), shown); err != nil {
+		if cause, err = c.wholeError(ctx, exampleParam.of(r), shown, lastParam.of(r)); err != nil {
 			return nil, err
 		}
 	}

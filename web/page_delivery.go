@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -15,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/parse"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -88,8 +90,8 @@ func moments(d ops.DeliveryDetails) (all []moment) {
 	lastError := ""
 	for attempt, leftOut := range phrase.ShownAttempts(d.History) {
 		all = append(all, moment{
-			At: attempt.EndedAt, Attempt: attempt, Said: cmp.Or(attempt.Error, attempt.Answer),
-			Same: attempt.Error != "" && attempt.Error == lastError, LeftOut: leftOut,
+			At: attempt.EndedAt, Attempt: attempt, Said: phrase.Said(attempt, "\n"),
+			Same: attempt.Error != "" && attempt.Error == lastError && !strings.Contains(lastError, secrets.Hidden), LeftOut: leftOut,
 		})
 		lastError = attempt.Error
 	}

@@ -76,6 +76,6 @@ func TestTimelineFoldsSnoozesAndOutages(t *testing.T) {
 		time.Sleep(90 * time.Second)
 		b.shows(b.get("oscar", "delivery/1"), 200,
 			"Snoozed", "(3 similar runs", "Destination unavailable", "(4 similar runs", "Attempt 1 succeeded")
-		b.shows(b.get("oscar", "errors"), 200, "no route")
+		b.shows(b.get("ada", "errors"), 200, "no route")
 	})
 }

@@ -67,7 +67,7 @@ func failures(r *request) (any, error) {
 func (r *request) causes(since time.Time) ([]ops.Cause, error) {
 	if c, conceals := r.Store.(*concealed); conceals {
 		all, err := ops.Errors(r.Context(), c.Store, since)
-		return c.causes(r.Context(), all), err
+		return c.causes(all), err
 	}
 	return ops.Errors(r.Context(), r.Store, since)
 }

@@ -65,7 +65,7 @@ func TestErrorsOfIncomingRowsAreConcealed(t *testing.T) {
 		b.shows(b.get("oscar", "incoming?payload=show"), 403)
 		for _, path := range []string{"", "api/", "incoming", "api/incoming"} {
 			page := b.get("oscar", path)
-			b.shows(page, 200, "no bank for", "[hidden]")
+			b.shows(page, 200, "targets of receiver cards: [hidden]")
 			if strings.Contains(page.body, "4111-") || strings.Contains(page.body, "opensesame") {
 				t.Errorf("/%s shows a part of the event:\n%s", path, page.text())
 			}

@@ -52,7 +52,7 @@ func TestPagesOfAnUnplannedEvent(t *testing.T) {
 		overview := b.get("oscar", "")
 		list := b.get("oscar", b.link(overview, "deliveries?receiver=billing"))
 		delivery := b.get("oscar", b.link(list, "delivery/"))
-		b.shows(list, 200, "waiting billing order.placed unplanned", "no bank for [hidden]")
+		b.shows(list, 200, "waiting billing order.placed unplanned", "[hidden]")
 		for _, page := range []answer{overview, b.get("oscar", "api/"), delivery, b.get("oscar", "event/"+path(event))} {
 			b.shows(page, 200, "no relay is running for the receiver billing")
 			if strings.Contains(page.body, stored.PlaceholderPrefix) || strings.Contains(page.body, "4111-") {

@@ -71,7 +71,7 @@ func replay(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	skipped, hasSkipped := errors.AsType[*store.SkippedError](err)
 	if c, conceals := r.Store.(*concealed); conceals && hasSkipped { // Targets functions read payloads
 		reason := skipped.Err.Error()
-		c.hide(ctx, origin{event: skipped.Events[0]}, &reason)
+		c.hideError(&reason)
 		err = errors.New(strings.ReplaceAll(err.Error(), skipped.Err.Error(), reason))
 	}
 	text := r.subject(a, did.Added, "missed ", strings.Join(request.Receivers, ", ")) + " created"

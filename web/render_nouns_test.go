@@ -53,7 +53,8 @@ func TestPagesOfAnOutboxUseItsNouns(t *testing.T) {
 				}
 				b.shows(b.get("rita", ""), 200, says.problem+" failed for good")
 				for _, path := range []string{"errors", "api/errors", "receiver?name=" + key} {
-					b.shows(b.get("rita", path), 200, "email:delivery", "no receiver for the")
+					b.shows(b.get("rita", path), 200, "email:delivery")
+					b.shows(b.get("ada", path), 200, "no receiver for the")
 				}
 			})
 		})

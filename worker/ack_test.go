@@ -450,8 +450,12 @@ func TestAnswerIsRecorded(t *testing.T) {
 					if err != nil || len(attempts) != 1 {
 						t.Fatalf("history %+v, %v", attempts, err)
 					}
-					if got := attempts[0].Answer; !strings.HasPrefix(got, "200 OK\uFFFDüü") || len(got) > 310 {
-						t.Errorf("the answer is %q, want its first 300 bytes", got)
+					limit := 2000
+					if returns == nil {
+						limit = 300
+					}
+					if got := attempts[0].Answer; !strings.HasPrefix(got, "200 OK\uFFFDüü") || len(got) > limit+10 || len(got) < limit-10 {
+						t.Errorf("the answer is %q, want its first %d bytes", got, limit)
 					}
 				})
 			})

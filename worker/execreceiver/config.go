@@ -29,8 +29,9 @@
 // While the worker is shutting down, a failure doesn't count as an attempt, because the supervisor may have sent its
 // SIGTERM to the program too.
 //
-// If the program fails, the delivery's error includes the end of its standard error. Its standard output is logged at
-// level DEBUG.
+// If the program fails, the end of its standard error is stored as the attempt's [waybill.Delivery.Answer]. It can quote
+// the payload, so the error only has the exit code, and four letters that tell different outputs apart. The output is
+// only logged if you set Config.Logger.
 //
 // The program doesn't run in a shell. If you need one, use a command such as {"/bin/sh", "-c", "jq .id | xargs …"}.
 //
@@ -95,7 +96,8 @@ type Config struct {
 	DeferFor time.Duration
 	// PermanentExit lists the exit codes after which the delivery has failed for good.
 	PermanentExit []int
-	// Logger gets the output of the program. Defaults to the logger of the run.
+	// Logger gets the end of the program's output at level DEBUG, even if that quotes the payload. By default, the output
+	// isn't logged.
 	Logger *slog.Logger
 }
 

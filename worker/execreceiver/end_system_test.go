@@ -50,7 +50,7 @@ func TestProgramCanCleanUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, cause := range []error{waybill.ErrStopping, waybill.ErrTimeout, waybill.ErrLeaseLost} {
 			dir, _, err := end(t, `trap 'echo cleaned >cleaned; exit 0' TERM; echo waiting >&2; echo 1 >ready; while :; do sleep 0.01; done`, time.Minute, cause)
-			if !errors.Is(err, cause) || !strings.Contains(err.Error(), ": waiting") { // although the exit code is 0
+			if !errors.Is(err, cause) || !strings.Contains(err.Error(), " (answer ") { // although the exit code is 0
 				t.Errorf("the run returned %v, want %v", err, cause)
 			}
 			if !exists(dir, "cleaned") {
@@ -75,7 +75,7 @@ func TestSignalThatEndsAProgram(t *testing.T) {
 			d.Lease = time.Second // for a short wait
 		}
 		run := func(ctx context.Context) error { return runIn(ctx, t, config, d) }
-		if _, err := endedBy(t, config.Dir, run, waybill.ErrTimeout); !errors.Is(err, waybill.ErrTimeout) || d.Answer != want {
+		if _, err := endedBy(t, config.Dir, run, waybill.ErrTimeout); !errors.Is(err, waybill.ErrTimeout) || !strings.HasPrefix(d.Answer, want) {
 			t.Errorf("%s: got %.100v and %q, want %q", script, err, d.Answer, want)
 		}
 	}
@@ -99,7 +99,7 @@ func TestFailureKillsTheRemainingProcesses(t *testing.T) {
 	t.Parallel()
 	for _, prefix := range []string{"", "timeout 6000 "} {
 		config := shell(t, prefix+`sh -c 'trap "" TERM; echo $$ >ready; exec sleep 6000' & `+untilReady+`echo no >&2; exit 3`)
-		if got, want := errorText(run(t, config, delivery())), "sh exited with code 3: no"; got != want {
+		if got, want := errorText(run(t, config, delivery())), "sh exited with code 3 (answer "; !strings.HasPrefix(got, want) {
 			t.Errorf("the run returned %q, want %q", got, want)
 		}
 		gone(t, config.Dir, "ready")

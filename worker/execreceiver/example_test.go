@@ -29,12 +29,15 @@ func ExampleNew() {
 		return
 	}
 	for _, payload := range []string{`{"id":7,"email":"ada@example.com"}`, `{"id":8,"email":""}`} {
-		err := export(context.Background(), &waybill.Delivery{ // a worker calls it
+		d := &waybill.Delivery{
 			ID: 42, Receiver: "stock.export", Attempt: 1, Event: &waybill.Event{ID: 3, Name: "order.placed", Version: 1, Payload: []byte(payload)},
-		})
-		fmt.Println("error:", err)
+		}
+		fmt.Println("error:", export(context.Background(), d)) // a worker calls it
+		fmt.Println("answer:", d.Answer)
 	}
 	// Output:
 	// error: <nil>
-	// error: /bin/sh exited with code 65: delivery 42 of order.placed has no address
+	// answer: exit status 0
+	// error: /bin/sh exited with code 65 (answer cchn)
+	// answer: exit status 65: delivery 42 of order.placed has no address
 }

@@ -20,8 +20,8 @@ func TestProgramCannotReadTheEnvironmentOfTheWorker(t *testing.T) {
 		if text, err := exec.Command("sh", "-c", script).Output(); !strings.Contains(string(text), "topsecret") {
 			t.Errorf("before the first run, a program reads %q, %v: want the password", text, err)
 		}
-		if err := run(t, shell(t, script+` >&2; exit 1`), delivery()); err == nil || !strings.Contains(err.Error(), "Permission denied") {
-			t.Errorf("the program reads the environment: %v", err)
+		if d := delivery(); run(t, shell(t, script+` >&2; exit 1`), d) == nil || !strings.Contains(d.Answer, "Permission denied") {
+			t.Errorf("the program reads the environment: %s", d.Answer)
 		}
 		if err := run(t, shell(t, `grep -q test.count /proc/$PPID/cmdline`), delivery()); err != nil {
 			t.Errorf("the program cannot read the arguments, so the manual's warning is wrong: %v", err)

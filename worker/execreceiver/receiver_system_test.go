@@ -91,14 +91,14 @@ func TestExitCodeDecidesTheOutcome(t *testing.T) {
 		{name: "0", script: "exit 0"},
 		{name: "0 with a warning", script: "echo no >&2"},
 		{name: "1", script: "exit 1", want: "sh exited with code 1"},
-		{name: "1 with a reason", script: "echo 'no  such'; echo 'customer' >&2; printf 'file\\n\\n' >&2; exit 1", want: "sh exited with code 1: customer\nfile"},
+		{name: "1 with a reason", script: "echo 'no  such'; echo 'customer' >&2; printf 'file\\n\\n' >&2; exit 1", want: "sh exited with code 1 (answer)", answer: "exit status 1: customer\nfile"},
 		{name: "127", script: "no-such-program 2>/dev/null", want: "sh exited with code 127"},
 		{name: "SIGKILL", script: "kill -KILL $$", want: "sh was ended by a signal: killed", answer: "signal: killed"},
 		{name: "SIGTERM", script: "kill -TERM $$", want: "sh was ended by a signal: terminated", answer: "signal: terminated"},
-		{name: "75", script: "echo busy >&2; exit 75", deferred: time.Minute, want: "sh exited with code 75: busy: deferred for 1m0s"},
+		{name: "75", script: "echo busy >&2; exit 75", deferred: time.Minute, want: "sh exited with code 75: deferred for 1m0s (answer)", answer: "exit status 75: busy"},
 		{name: "75 with another wait", script: "exit 75", deferFor: 10 * time.Second, deferred: 10 * time.Second, want: "sh exited with code 75: deferred for 10s"},
 		{name: "65", script: "exit 65", want: "sh exited with code 65"},
-		{name: "65 as a permanent code", script: "echo bad >&2; exit 65", permanent: []int{64, 65}, want: "sh exited with code 65: bad"},
+		{name: "65 as a permanent code", script: "echo bad >&2; exit 65", permanent: []int{64, 65}, want: "sh exited with code 65 (answer)", answer: "exit status 65: bad"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -109,7 +109,8 @@ func TestExitCodeDecidesTheOutcome(t *testing.T) {
 			if want := cmp.Or(c.answer, "exit status "+strings.Fields(c.name)[0]); d.Answer != want {
 				t.Errorf("the answer is %q, want %q", d.Answer, want)
 			}
-			if errorText(err) != c.want || waybill.IsPermanent(err) != (c.permanent != nil) {
+			text := regexp.MustCompile(`\(answer [a-z]{4}\)`).ReplaceAllString(errorText(err), "(answer)")
+			if text != c.want || waybill.IsPermanent(err) != (c.permanent != nil) {
 				t.Errorf("the run returned %v, permanent: %t; want %q", err, waybill.IsPermanent(err), c.want)
 			}
 			var retry interface{ Retry() (time.Duration, bool) }
@@ -159,16 +160,16 @@ func TestLargePayload(t *testing.T) {
 	}
 }
 
-func TestErrorHasTheEndOfTheOutput(t *testing.T) {
+func TestAnswerHasTheEndOfTheOutput(t *testing.T) {
 	t.Parallel()
 	// Any cut can split an é, and \377 is not valid UTF-8.
 	config := shell(t, `yes é | head -c 10485761 >&2; printf '\033[31m\377 the cause\000 \n' >&2; exit 1`)
-	err := run(t, config, delivery())
-	if err == nil {
+	d := delivery()
+	if run(t, config, d) == nil {
 		t.Fatal("the run returned nil")
 	}
-	text := err.Error()
-	if !utf8.ValidString(text) || len(text) > 1600 || !strings.HasPrefix(text, "sh exited with code 1: …é\n") || !strings.HasSuffix(text, "é[31m\uFFFD the cause") {
+	text := d.Answer
+	if !utf8.ValidString(text) || len(text) > 1600 || !strings.HasPrefix(text, "exit status 1: …é\n") || !strings.HasSuffix(text, "é[31m\uFFFD the cause") {
 		t.Errorf("%d bytes of error: %.60q … %q", len(text), text, text[max(0, len(text)-30):])
 	}
 }
@@ -180,9 +181,9 @@ func TestSecretsAreHidden(t *testing.T) {
 	config := shell(t, `printf "$TOKEN" >&2; printf ' %8000s\n' "" >&2; echo "token $TOKEN of $NAME at acme-7"; echo "no $TOKEN" >&2; exit 1`)
 	config.Env, config.Secrets = map[string]string{"TOKEN": secret, "NAME": "ann"}, []string{"acme-7"}
 	config.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	err := run(t, config, delivery())
-	if err == nil || !strings.HasSuffix(err.Error(), "no [hidden]") || strings.Contains(err.Error(), "k3y") {
-		t.Errorf("the run returned %v", err)
+	d := delivery()
+	if err := run(t, config, d); err == nil || !strings.HasSuffix(d.Answer, "no [hidden]") || strings.Contains(d.Answer, "k3y") {
+		t.Errorf("the run returned %v with the answer %q", err, d.Answer)
 	}
 	if text := log.String(); strings.Contains(text, "k3y") || !strings.Contains(text, `stdout="token [hidden] of ann at [hidden]"`) {
 		t.Errorf("the log is %s", text)
@@ -195,30 +196,29 @@ func TestSecretAtTheBeginningOfTheOutputIsHidden(t *testing.T) {
 	for length := 8<<10 - 900; length < 10<<10; length += 100 {
 		config := shell(t, `exec >&2; printf "$TOKEN"; head -c `+strconv.Itoa(length)+` /dev/zero; echo no; exit 1`)
 		config.Env = map[string]string{"TOKEN": strings.Repeat("k3y", 100)}
-		if err := run(t, config, delivery()); err == nil || !strings.HasSuffix(err.Error(), "no") || strings.Contains(err.Error(), "k3y") {
-			t.Errorf("before %d control characters: %v", length, err)
+		d := delivery()
+		if err := run(t, config, d); err == nil || !strings.HasSuffix(d.Answer, "no") || strings.Contains(d.Answer, "k3y") {
+			t.Errorf("before %d control characters: %v, %q", length, err, d.Answer)
 		}
 	}
 }
 
-func TestOutputIsLoggedAtDebug(t *testing.T) {
+func TestOutputIsOnlyLoggedOnRequest(t *testing.T) {
 	t.Parallel()
-	const script = `echo begin; yes x | head -c 1000000; echo last; echo warning >&2`
-	for _, level := range []slog.Level{slog.LevelDebug, slog.LevelInfo} {
-		var log bytes.Buffer
+	var ofRun, own bytes.Buffer
+	debug := &slog.HandlerOptions{Level: slog.LevelDebug}
+	config := shell(t, `echo begin; yes x | head -c 1000000; echo last; echo warning >&2`)
+	for _, config.Logger = range []*slog.Logger{nil, slog.New(slog.NewTextHandler(&own, debug))} {
 		d := delivery()
-		ctx := d.Context(t.Context(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: level})))
-		if err := runIn(ctx, t, shell(t, script), d); err != nil {
+		if err := runIn(d.Context(t.Context(), slog.New(slog.NewTextHandler(&ofRun, debug))), t, config, d); err != nil {
 			t.Fatal(err)
 		}
-		text := log.String()
-		if level == slog.LevelInfo && text != "" {
-			t.Errorf("the log at INFO is %s", text)
-		}
-		if level == slog.LevelDebug && (strings.Count(text, "\n") != 1 || len(text) > 4000 || !strings.Contains(text, `x\nlast"`) ||
-			!strings.Contains(text, "stderr=warning") || !strings.Contains(text, "delivery_id=42")) {
-			t.Errorf("the log at DEBUG is %s", text)
-		}
+	}
+	if ofRun.Len() > 0 {
+		t.Errorf("the run's log is %s", &ofRun)
+	}
+	if text := own.String(); strings.Count(text, "\n") != 1 || len(text) > 4000 || !strings.Contains(text, `x\nlast" stderr=warning`) {
+		t.Errorf("the log is %s", text)
 	}
 }
 
@@ -227,7 +227,7 @@ func TestTimeout(t *testing.T) {
 	config := shell(t, "echo waiting >&2; exec sleep 60")
 	config.Timeout = 100 * time.Millisecond
 	// On a busy machine, the time can be over before the output or even before the start.
-	want := regexp.MustCompile(`^sh (was ended|did not start): it did not exit within 100ms(: waiting)?$`)
+	want := regexp.MustCompile(`^sh (was ended|did not start): it did not exit within 100ms( \(answer [a-z]+\))?$`)
 	if err := run(t, config, delivery()); !want.MatchString(errorText(err)) {
 		t.Errorf("the run returned %v", err)
 	}

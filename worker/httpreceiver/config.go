@@ -6,9 +6,8 @@
 //
 // The body is the payload, byte for byte. docs/other-languages.md lists the headers that describe the delivery.
 //
-// The event's own headers are sent too, including its baggage and the run's traceparent, but Config.Headers takes
-// precedence over them. Waybill leaves out Authorization, Cookie, any headers that describe the connection or the body,
-// and any values that contain control characters.
+// Of the event's own headers, only the trace context (traceparent and tracestate) is sent, and those that you name in
+// Config.ForwardHeaders.
 //
 // Names, keys and targets are percent-encoded where they are not printable ASCII.
 //
@@ -42,10 +41,11 @@
 // A request can arrive twice, so the destination should use the Idempotency-Key header to recognize repeats.
 //
 // Errors only mention the URL's scheme and host, because the path can be a secret, as it is for Slack and Telegram.
-// They quote the beginning of the response, with "[hidden]" in place of Config.Secrets, Config.Sign, passwords, query
-// values, header values and the URL's path. Values shorter than 6 bytes aren't hidden, because they also occur in
-// ordinary words. Be aware that if a destination sends extra data after its response, net/http writes that data to the
-// standard logger of package log. Only programs built on package cli prevent this.
+// A response can quote the payload, so errors only have its status, and four letters that tell different bodies apart.
+// The beginning of the body is in [waybill.Delivery.Answer], with "[hidden]" in place of Config.Secrets, Config.Sign,
+// passwords, query values, the values of Config.Headers and the URL's path. Values shorter than 6 bytes aren't hidden,
+// because they also occur in ordinary words. Be aware that if a destination sends extra data after its response, net/http
+// writes that data to the standard logger of package log. Only programs built on package cli prevent this.
 //
 // [declare]: https://pkg.go.dev/github.com/waybill-go/waybill/declare
 // [webhooks]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/webhooks
@@ -71,9 +71,12 @@ type Config struct {
 	// Headers are sent as well. They can replace Content-Type and User-Agent. With HTTP/1.1 their names keep
 	// their spelling, except Host, Accept-Encoding and Expect.
 	Headers map[string]string
+	// ForwardHeaders names the event's headers that are sent too, such as "X-Tenant" or "baggage", in any case. Headers
+	// takes precedence over them, and a value with control characters is left out.
+	ForwardHeaders []string
 	// Timeout limits a request with its answer. Defaults to 30s.
 	Timeout time.Duration
-	// Secrets are more values that errors must not contain, such as a host name.
+	// Secrets are more values that errors and answers must not contain, such as a host name.
 	Secrets []string
 	// Client has the Transport for the requests, and nothing else of it is used. Defaults to one
 	// that all receivers share. It looks up the host at least once a minute, even if it always
@@ -100,7 +103,7 @@ func New(config Config) (run func(ctx context.Context, d *waybill.Delivery) erro
 	}
 	sender, err := post.New(post.Config{
 		URL: config.URL, Method: config.Method, Headers: config.Headers, Timeout: config.Timeout,
-		Secrets: config.Secrets, Sign: config.Sign, Transport: transport,
+		Secrets: config.Secrets, Sign: config.Sign, ForwardHeaders: config.ForwardHeaders, Transport: transport,
 	})
 	if err != nil {
 		return nil, err

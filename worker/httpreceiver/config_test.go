@@ -35,6 +35,8 @@ func TestNewRefusesWrongConfigurations(t *testing.T) {
 		{"negative timeout", httpreceiver.Config{URL: at, Timeout: -time.Second}, "timeout -1s is negative"},
 		{"header of the delivery", httpreceiver.Config{URL: at, Headers: headers("waybill-event", "x")}, "header Waybill-Event cannot be configured"},
 		{"idempotency key", httpreceiver.Config{URL: at, Headers: headers("Idempotency-Key", "1")}, "header Idempotency-Key cannot be configured"},
+		{"forwarded pattern", httpreceiver.Config{URL: at, ForwardHeaders: []string{"X-*"}}, `forwarded header "X-*" has an invalid name`},
+		{"forwarded host", httpreceiver.Config{URL: at, ForwardHeaders: []string{"host"}}, "forwarded header Host describes"},
 		{"header name", httpreceiver.Config{URL: at, Headers: headers("X Y", "1")}, `header "X Y" has an invalid name`},
 		{"header value", httpreceiver.Config{URL: at, Headers: headers("X-Key", "topsecret\r\nEvil: 1")}, "header X-Key has a line break"},
 		{"repeated header", httpreceiver.Config{URL: at, Headers: headers("x-key", "1", "X-Key", "2")}, "header X-Key is configured twice"},

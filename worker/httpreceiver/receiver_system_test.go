@@ -25,9 +25,9 @@ func TestLargeBodyIsNotReadToItsEnd(t *testing.T) {
 			w.Write(chunk)
 		}
 	})
-	err := run(t, httpreceiver.Config{URL: at}, delivery())
-	if err == nil || len(err.Error()) > 500 || !strings.HasSuffix(err.Error(), "é…") {
-		t.Errorf("the run returned %v, want the beginning of the body", err)
+	d := delivery()
+	if run(t, httpreceiver.Config{URL: at}, d) == nil || len(d.Answer) > 500 || !strings.HasSuffix(d.Answer, "é…") {
+		t.Errorf("the answer is %q, want the beginning of the body", d.Answer)
 	}
 }
 

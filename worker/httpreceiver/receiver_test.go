@@ -124,13 +124,14 @@ func TestHeadersOfTheEvent(t *testing.T) {
 		d := delivery()
 		d.Event.Headers = map[string]string{"traceparent": "00-a-b-01", "Tracestate": "x=1", "tenant": "blue", "städte": "x", "a b": "x", "": "x"}
 		for _, name := range []string{
-			"X-Token", "Content-Type", "User-Agent", "Host", "Authorization", "cookie", "proxy-authorization", "content-length", "CONNECTION",
+			"X-Api-Key", "X-User-Email", "baggage", "X-Token", "Content-Type", "User-Agent", "Host", "Authorization", "cookie", "proxy-authorization", "content-length", "CONNECTION",
 			"transfer-encoding", "te", "trailer", "upgrade", "expect", "content-encoding", "idempotency-key", "waybill-event", "Waybill-Other",
 		} {
 			d.Event.Headers[name] = "hostile"
 		}
 		d.Event.Headers["X-Injected"] = "a\r\nX-Admin: yes"
-		if err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"x-token": "configured"}}, d); err != nil {
+		named := []string{"TENANT", "X-Token", "X-Injected"}
+		if err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"x-token": "configured"}, ForwardHeaders: named}, d); err != nil {
 			t.Fatalf("the run returned %v", err)
 		}
 		for name, want := range map[string]string{
@@ -186,8 +187,8 @@ func TestAnswerDecidesTheOutcome(t *testing.T) {
 		{name: "200", status: 200},
 		{name: "204", status: 204},
 		{name: "299", status: 299},
-		{name: "410", status: 410, body: "no such hook", permanent: true, want: "410 Gone: no such hook"},
-		{name: "500", status: 500, body: " <p>\n\toops\x00 </p> ", want: "500 Internal Server Error: <p> oops </p>"},
+		{name: "410", status: 410, body: "no such hook", permanent: true, want: "410 Gone (answer "},
+		{name: "500", status: 500, body: " <p>\n\toops\x00 </p> ", want: "500 Internal Server Error (answer "},
 		{name: "404", status: 404, want: "404 Not Found"},
 		{name: "429 in seconds", status: 429, header: map[string]string{"Retry-After": "30"}, deferred: 30 * time.Second,
 			want: "429 Too Many Requests: deferred for 30s"},
@@ -219,7 +220,7 @@ func TestAnswerDecidesTheOutcome(t *testing.T) {
 			})
 			d := delivery()
 			err := run(t, httpreceiver.Config{URL: at + "/hook?token=querysecret"}, d)
-			if want := fmt.Sprintf("%d %s", c.status, http.StatusText(c.status)); d.Answer != strings.TrimSpace(want) {
+			if want := fmt.Sprintf("%d %s", c.status, http.StatusText(c.status)); !strings.HasPrefix(d.Answer, strings.TrimSpace(want)) {
 				t.Errorf("the answer is %q, want %q", d.Answer, want)
 			}
 			if c.want == "" {
@@ -284,11 +285,12 @@ func TestSlowBody(t *testing.T) {
 					time.Sleep(5 * time.Millisecond)
 				}
 			})
-			err := run(t, httpreceiver.Config{URL: at, Timeout: time.Hour}, delivery()) // so the timeout cannot be what ends it
+			d := delivery()
+			err := run(t, httpreceiver.Config{URL: at, Timeout: time.Hour}, d) // so the timeout cannot be what ends it
 			if (status == 200) != (err == nil) {
 				t.Errorf("%d: the run returned %v", status, err)
 			}
-			if err != nil && (!strings.Contains(err.Error(), "500 Internal Server Error: drip drip") || len(err.Error()) > 500) {
+			if err != nil && (!strings.Contains(d.Answer, "500 Internal Server Error: drip drip") || len(d.Answer) > 500) {
 				t.Errorf("%d: the run returned %v", status, err)
 			}
 			select {
@@ -333,10 +335,11 @@ func TestSecretsInAnAnswerAreHidden(t *testing.T) {
 			Headers: map[string]string{"X-Api-Key": "Token keysecret"},
 			Secrets: []string{"tenant-5"},
 		}
-		err := run(t, config, delivery())
+		d := delivery()
+		err := run(t, config, d)
 		want := "bad: [hidden] [hidden] [hidden] token=[hidden] [hidden] /[hidden]/[hidden] [hidden] in services"
-		if err == nil || !strings.HasSuffix(err.Error(), want) {
-			t.Errorf("the run returned %v, want it to end in %q", err, want)
+		if err == nil || !strings.HasSuffix(d.Answer, want) || strings.Contains(err.Error(), "bad") {
+			t.Errorf("the run returned %v with the answer %q, want that to end in %q", err, d.Answer, want)
 		}
 	})
 }
@@ -351,9 +354,10 @@ func TestSecretAtTheEndOfAnExcerptIsHidden(t *testing.T) {
 				w.WriteHeader(http.StatusUnauthorized)
 				io.WriteString(w, "bad key:"+strings.Repeat(" ", space)+r.Header.Get("X-Api-Key"))
 			})
-			err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"X-Api-Key": secret}}, delivery())
-			if err == nil || !strings.Contains(err.Error(), "bad key:") || strings.Contains(err.Error(), "k3y") {
-				t.Errorf("after %d spaces: %v", space, err)
+			d := delivery()
+			err := run(t, httpreceiver.Config{URL: at, Headers: map[string]string{"X-Api-Key": secret}}, d)
+			if err == nil || !strings.Contains(d.Answer, "bad key:") || strings.Contains(d.Answer, "k3y") {
+				t.Errorf("after %d spaces: %v, %s", space, err, d.Answer)
 			}
 		}
 	})

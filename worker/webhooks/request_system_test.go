@@ -111,7 +111,7 @@ func TestErrorsAreShortAndHaveNoSecret(t *testing.T) {
 	})
 	url = strings.Replace(url, "//", "//ann:zq7password@", 1) + "/zq7path0?token=zq7query"
 	for want, endpoint := range map[string]Endpoint{
-		"401 Unauthorized: wrong:":        {url, []string{secret}},
+		"401 Unauthorized (answer ":       {url, []string{secret}},
 		"endpoint: url is not valid":      {strings.Replace(url, "zq7password", "zq7/password", 1), []string{secret}},
 		"endpoint: url does not begin":    {"zq7password", []string{secret}},
 		"endpoint: secret 2 is not valid": {url, []string{secret, "whsec_zq7!"}},

@@ -110,6 +110,11 @@ const (
 	DeletedAnswer = "deleted"
 )
 
+// AnswerMayQuote is the condition for a row of the history whose answer is deleted with the payload. It spares the answers
+// that Waybill reads, and those of ordinary successes, so that most rows aren't rewritten.
+const AnswerMayQuote = `answer NOT IN ('', '200 OK', '201 Created', '202 Accepted', '204 No Content', 'exit status 0', '` +
+	ArchivedAnswer + `', '` + DeletedAnswer + `') AND answer NOT LIKE '` + replacedPrefix + `%'`
+
 // Unreceived is in the error of a failed delivery, before the reason. Operators can search for it. It only stands for
 // the fact where history.failure_unreceived is null, as in rows from before that column was added.
 const Unreceived = "no receiver got the failure event"

@@ -8,10 +8,13 @@ const maxTextLength = 2000
 
 // CleanText returns text that every database can hold: valid UTF-8 without NUL, and at
 // most 2,000 bytes. An error text that the database refused would fail a whole batch.
-func CleanText(text string) string {
+func CleanText(text string) string { return CleanTextWith(text, "") }
+
+// CleanTextWith is CleanText for a text with a short ending, which it keeps if it has to cut the text.
+func CleanTextWith(text, ending string) string {
 	text = strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\x00", "\uFFFD")
-	if len(text) <= maxTextLength {
-		return text
+	if room := maxTextLength - len(ending); len(text) > room {
+		text = strings.ToValidUTF8(text[:max(0, room-len("…"))], "") + "…"
 	}
-	return strings.ToValidUTF8(text[:maxTextLength-len("…")], "") + "…"
+	return text + ending
 }

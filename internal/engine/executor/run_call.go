@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/ambient/many"
 	"github.com/waybill-go/waybill/internal/feature/calls"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 // call is a run of a waybill.OnMany receiver with several deliveries. Package calls explains the terms.
@@ -117,7 +118,7 @@ func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (
 		return nil, many.Unclear("%v", said.err)
 	default: // the innermost middleware has overruled the receiver, as it may for a single event
 		e.failures.Warn("a middleware has swallowed the error of a whole call, so all of its events count as successes",
-			"receiver", r.receiver.Key, "events", len(said.answers)+1, "error", said.err)
+			"receiver", r.receiver.Key, "events", len(said.answers)+1, "error", secrets.HideURLsIn(said.err))
 		return &report{failures: map[int]*failure{}, answers: said.answers}, nil
 	}
 }

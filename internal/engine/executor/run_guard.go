@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
 var errGoexit = errors.New("ended its goroutine with runtime.Goexit: return an error instead")
@@ -39,7 +40,7 @@ func guard(what string, f func()) <-chan error {
 // hook calls a hook. Its failure does not change the outcome.
 func (e *Executor) hook(name string, f func()) {
 	if err := <-guard("hook", f); err != nil {
-		e.failures.Warn("hook failed", "hook", name, "error", err)
+		e.failures.Warn("hook failed", "hook", name, "error", secrets.HideURLsIn(err))
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/cronspec"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -156,9 +157,9 @@ func (e *entry) logFailure(err error, attributes ...any) {
 
 func errorAttributes(err error) []any {
 	if p, ok := errors.AsType[*panics.Error](err); ok {
-		return []any{"error", err, "stack", string(p.Stack)}
+		return []any{"error", secrets.HideURLsIn(err), "stack", string(p.Stack)}
 	}
-	return []any{"error", err}
+	return []any{"error", secrets.HideURLsIn(err)}
 }
 
 func (r *Runner) report(e *entry, err error) {
@@ -166,7 +167,7 @@ func (r *Runner) report(e *entry, err error) {
 	defer r.mu.Unlock()
 	delete(r.errors, e.Name)
 	if err != nil {
-		r.errors[e.Name] = stored.CleanText(err.Error())
+		r.errors[e.Name] = stored.CleanText(secrets.HideURLs(err.Error()))
 	} else if e.ignored != "" {
 		r.errors[e.Name] = NoReceiver + " " + e.ignored
 	}

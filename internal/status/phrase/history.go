@@ -2,6 +2,7 @@ package phrase
 
 import (
 	"iter"
+	"strings"
 
 	"github.com/waybill-go/waybill/store"
 )
@@ -22,4 +23,12 @@ func ShownAttempts(history []store.Attempt) iter.Seq2[*store.Attempt, int] {
 			}
 		}
 	}
+}
+
+// Said returns the error of an attempt and its answer with a separator. It leaves out an answer that the error repeats.
+func Said(attempt *store.Attempt, separator string) string {
+	if strings.Contains(attempt.Error, strings.Replace(attempt.Answer, "exit status", "exited with code", 1)) {
+		return attempt.Error
+	}
+	return strings.TrimPrefix(attempt.Error+separator+attempt.Answer, separator)
 }

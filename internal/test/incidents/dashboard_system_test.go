@@ -177,19 +177,12 @@ func buttonsOf(p ops.Problem, role web.Role) (labels []string) {
 func seesSame(user web.User, shown, want ops.Problem) bool {
 	text := regexp.QuoteMeta(withoutTimes(shown.Text))
 	if !user.Payloads {
-		hidden := marker.String()
-		if slices.Contains(quoteUnrecordedEvents, want.Kind) {
-			hidden = ".+"
-		}
-		text = strings.ReplaceAll(text, regexp.QuoteMeta(secrets.Hidden), hidden)
+		text = strings.ReplaceAll(text, regexp.QuoteMeta(secrets.Hidden), ".+")
 	}
 	return shown.Kind == want.Kind && shown.Receiver == want.Receiver && shown.Lane == want.Lane &&
 		shown.Deliveries == want.Deliveries && withoutTimes(shown.Fix) == withoutTimes(want.Fix) &&
 		regexp.MustCompile("^"+text+"$").MatchString(withoutTimes(want.Text))
 }
-
-// quoteUnrecordedEvents are the problems whose errors are hidden whole, because there is no event to compare them with.
-var quoteUnrecordedEvents = []string{"batch_overdue", "housekeeping_failing", "inbox_stuck", "schedule_failing"}
 
 var spans = regexp.MustCompile(`( ?\d[\d.,]* ?(ms|min|s|m|h|days?|d)\b)+`)
 

@@ -62,6 +62,20 @@ var deletionCases = []testCase{
 		b.SetClock(day)
 		equal(b, "pruned", b.prune(keep), store.Pruned{Payloads: 1})
 	}},
+	{"deletes answers with their payload", func(b *testBundle) {
+		b.setup("a")
+		b.fire(waybill.Envelope{Event: parcel{}, Keep: hour}, waybill.Envelope{Event: parcel{}, Keep: hour}, parcel{})
+		for _, answer := range []string{"saved Ann", "200 OK", "saved Bob"} {
+			b.record(b.takeNext("a"), store.Ack{Status: waybill.Succeeded, Answer: answer})
+		}
+		b.SetClock(day)
+		equal(b, "pruned", b.prune(keep), store.Pruned{Payloads: 2})
+		var answers []string
+		for _, attempt := range b.history(store.HistoryFilter{}) {
+			answers = append(answers, attempt.Answer)
+		}
+		equal(b, "answers", answers, []string{"saved Bob", "200 OK", ""})
+	}},
 	{"leaves what became due after the time of the request", func(b *testBundle) {
 		b.setup()
 		atOnce := waybill.Envelope{Event: parcel{}, Delete: waybill.WhenSettled}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -66,7 +67,7 @@ func setup(t *testing.T, recording bool) *testBundle {
 	server.Start()
 	t.Cleanup(server.Close)
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: bubble.Dial}
-	send, err := httpreceiver.New(httpreceiver.Config{URL: server.URL, Client: &http.Client{Transport: transport}})
+	send, err := httpreceiver.New(httpreceiver.Config{ForwardHeaders: []string{"baggage"}, URL: server.URL, Client: &http.Client{Transport: transport}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,6 +148,31 @@ func TestTheSpanOfACallHasTheFailuresThatMiddlewareDoesNotSee(t *testing.T) {
 		waybilltest.Deliver(t, st)
 		if status := b.one("run save").Status; status.Code != codes.Error || !strings.Contains(status.Description, "out of range") {
 			t.Errorf("the span's status is %+v", status)
+		}
+	})
+}
+
+func TestURLsInSpansAndLogsLoseTheirSecrets(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, true)
+		waybill.Declare[int](b.reg, "reading")
+		waybill.On(b.reg, "notify", func(context.Context, int) error {
+			return waybill.Permanent(errors.New("call https://ann:TOKEN@chat.example/TOKEN?key=TOKEN: refused"))
+		})
+		st := waybilltest.SQLite(t, b.reg)
+		if _, err := st.FireAll(b.request, 1); err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		if err := bridge.Run(ctx, st, local.New(), bridge.Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}); err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range []string{b.one("run notify").Status.Description, log.String()} {
+			if !strings.Contains(text, "call https://chat.example/…: refused") || strings.Contains(text, "TOKEN") {
+				t.Errorf("got %s", text)
+			}
 		}
 	})
 }

@@ -7,7 +7,15 @@ func (s *Secrets) HideError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &hiddenError{err, s.Hide(err.Error())}
+	return WithText(err, s.Hide(err.Error()))
+}
+
+// WithText returns an error that wraps err, but has another text.
+func WithText(err error, text string) error {
+	if text == err.Error() {
+		return err
+	}
+	return &hiddenError{err, text}
 }
 
 type hiddenError struct {

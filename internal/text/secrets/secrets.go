@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// Hidden replaces what a reader may not see.
+const Hidden = "[hidden]"
+
 // shortest is the length from which on a value is hidden. Shorter values are also parts of
 // ordinary words and numbers.
 const shortest = 6

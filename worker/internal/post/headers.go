@@ -20,11 +20,6 @@ var reserved = []string{
 	"Idempotency-Key", "Connection", "Content-Length", "Transfer-Encoding", "Trailer", "Te", "Upgrade", "Keep-Alive",
 }
 
-// withheld headers of an event are not sent: credentials, and what concerns another request.
-var withheld = []string{
-	"Authorization", "Cookie", "Host", "Content-Encoding", "Content-Range", "Accept-Encoding", "Expect", "Range",
-}
-
 // parseHeaders refuses what a request cannot have. Its errors never contain values.
 func parseHeaders(configured map[string]string) (http.Header, error) {
 	headers := http.Header{"Content-Type": {"application/json"}, "User-Agent": {"waybill"}}
@@ -78,17 +73,31 @@ func isReserved(canonical string) bool {
 	return slices.Contains(reserved, canonical) || strings.HasPrefix(canonical, "Waybill-")
 }
 
-func isWithheld(canonical string) bool {
-	return slices.Contains(withheld, canonical) || strings.HasPrefix(canonical, "Proxy-")
+// ofRequest headers describe one request, so an event's value would be wrong for another.
+var ofRequest = []string{"Host", "Content-Encoding", "Content-Range", "Accept-Encoding", "Expect", "Range"}
+
+// parseForwarded returns the canonical names of the event's headers that a destination gets.
+func parseForwarded(names []string) ([]string, error) {
+	forwarded := []string{"Traceparent", "Tracestate"}
+	for _, name := range names {
+		canonical := http.CanonicalHeaderKey(name)
+		switch {
+		case !token.MatchString(name), strings.Contains(name, "*"):
+			return nil, fmt.Errorf("forwarded header %q has an invalid name: list each header by its full name", name)
+		case isReserved(canonical), slices.Contains(ofRequest, canonical):
+			return nil, fmt.Errorf("forwarded header %s describes the delivery or the request itself: remove it", canonical)
+		}
+		forwarded = append(forwarded, canonical)
+	}
+	return forwarded, nil
 }
 
-// passOn adds the headers of the event. It leaves out those that the receiver sets itself, and
-// what a request cannot have, because a wrong header must not fail the delivery for ever.
-func passOn(headers http.Header, event *waybill.Event) {
+// forward adds the named headers of the event. It leaves out those that the receiver sets itself, and values that a
+// request cannot have, because a wrong header must not fail the delivery for ever.
+func forward(headers http.Header, event *waybill.Event, names []string) {
 	for _, name := range slices.Sorted(maps.Keys(event.Headers)) {
 		canonical, value := http.CanonicalHeaderKey(name), event.Headers[name]
-		valid := token.MatchString(name) && !strings.ContainsFunc(value, isControl)
-		if valid && headers[canonical] == nil && !isReserved(canonical) && !isWithheld(canonical) {
+		if slices.Contains(names, canonical) && headers[canonical] == nil && !strings.ContainsFunc(value, isControl) {
 			headers.Set(canonical, value)
 		}
 	}
@@ -113,8 +122,7 @@ func describe(headers http.Header, d *waybill.Delivery) {
 	}
 }
 
-// secretsOf returns what an answer must not show in an error: a destination can quote the
-// request.
+// secretsOf returns what a stored answer must not show, because a destination can quote the request.
 func secretsOf(u *url.URL, headers http.Header) (values []string) {
 	password, _ := u.User.Password()
 	if password == "" {

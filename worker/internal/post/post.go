@@ -27,6 +27,8 @@ type Config struct {
 	Secrets []string
 	Sign    []string
 
+	ForwardHeaders []string
+
 	Transport http.RoundTripper // defaults to a shared one that uses the environment's proxy
 	Outside   bool              // the destination gets no header of the event or the delivery
 }
@@ -50,6 +52,9 @@ func New(config Config) (s *Sender, err error) {
 		return nil, fmt.Errorf("method %q cannot be used: use %s", config.Method, strings.Join(methods, ", "))
 	}
 	if s.headers, err = parseHeaders(config.Headers); err != nil {
+		return nil, err
+	}
+	if s.forwarded, err = parseForwarded(config.ForwardHeaders); err != nil {
 		return nil, err
 	}
 	if s.timeout < 0 {

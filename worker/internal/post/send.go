@@ -6,15 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/secrets"
+	"github.com/waybill-go/waybill/internal/text/visible"
 )
 
 // Sender sends deliveries to one URL.
@@ -23,6 +26,7 @@ type Sender struct {
 	method    string
 	headers   http.Header
 	names     []string // of the configured headers, in their spelling
+	forwarded []string // the names of the event's headers that are sent
 	timeout   time.Duration
 	transport http.RoundTripper // not a client, because its errors quote URLs
 	keys      signingKeys
@@ -46,7 +50,8 @@ func (a Answer) IsDown() bool {
 	return false
 }
 
-// Send sends one request, and sets d.Answer. It returns an error unless the status is 2xx.
+// Send sends one request, and sets d.Answer. It returns an error unless the status is 2xx. The body of the response
+// only goes into d.Answer, because it can quote the payload.
 func (s *Sender) Send(ctx context.Context, d *waybill.Delivery) (Answer, error) {
 	ctx, stop := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("no answer within %s", s.timeout))
 	defer stop()
@@ -57,7 +62,7 @@ func (s *Sender) Send(ctx context.Context, d *waybill.Delivery) (Answer, error) 
 	request.Header = s.headers.Clone()
 	request.Host = request.Header.Get("Host") // empty is the URL's
 	if !s.outside {
-		passOn(request.Header, d.Event)
+		forward(request.Header, d.Event, s.forwarded)
 		describe(request.Header, d)
 	}
 	s.keys.sign(request.Header, d.IdempotencyKey(), time.Now(), d.Event.Payload)
@@ -76,10 +81,15 @@ func (s *Sender) Send(ctx context.Context, d *waybill.Delivery) (Answer, error) 
 		return Answer{}, fmt.Errorf("%s: %w", s.name, context.Cause(ctx))
 	case errors.Is(err, io.EOF):
 		return Answer{}, fmt.Errorf("%s: the destination closed the connection without an answer", s.name)
+	case quotesAnswer.MatchString(err.Error()) && !errors.As(err, new(*net.OpError)):
+		d.Answer = s.excerpt(err.Error(), false)
+		return Answer{}, fmt.Errorf("%s: the destination sent no valid HTTP response", s.name)
 	}
-	// The error can quote an answer that is no HTTP.
 	return Answer{}, fmt.Errorf("%s: %s", s.name, s.excerpt(err.Error(), false))
 }
+
+// quotesAnswer matches the errors of net/http that include what the destination has sent.
+var quotesAnswer = regexp.MustCompile(`connection broken: .*"|malformed|invalid header field|debug="[^"]`)
 
 // sentWhole delays the answer until the payload is sent. A destination can answer 202 first and read
 // the payload later, but net/http closes the connection after the answer. The wait ends after half
@@ -102,10 +112,11 @@ func sentWhole(request *http.Request) *http.Request {
 }
 
 const (
-	maxBody    = 64 << 10               // bytes of a body that are read
-	maxExcerpt = 300                    // bytes of an answer that an error quotes
-	bodyWait   = 500 * time.Millisecond // how long a body may take after the status
-	longest    = 24 * time.Hour         // wait that Retry-After can ask for
+	maxBody     = 64 << 10               // bytes of a body that are read
+	maxCompared = 4 << 10                // bytes of it that tell errors apart
+	maxExcerpt  = 300                    // bytes of an answer that are stored
+	bodyWait    = 500 * time.Millisecond // how long a body may take after the status
+	longest     = 24 * time.Hour         // wait that Retry-After can ask for
 )
 
 // read reads the answer. The status decides alone, so that a body without an end
@@ -124,7 +135,8 @@ func (s *Sender) read(d *waybill.Delivery, response *http.Response, stop context
 	}
 	text := s.name + ": " + d.Answer
 	if excerpt := s.excerpt(string(body), err != nil || len(body) == maxBody); excerpt != "" {
-		text += ": " + excerpt
+		d.Answer += ": " + excerpt
+		text += visible.AnswerRemark(s.secrets.Hide(string(body[:min(len(body), maxCompared)])), d.Event.Payload)
 	}
 	answer.Wait = retryAfter(response.Header)
 	if status >= 300 && status <= 399 {

@@ -113,7 +113,7 @@ func TestHostileAnswersGiveShortErrors(t *testing.T) {
 				t.Fatal(err)
 			}
 			d := &waybill.Delivery{ID: 1, Event: &waybill.Event{}}
-			if _, err := sender.Send(t.Context(), d); err == nil || len(err.Error()) > 1000 || len(d.Answer) > 100 {
+			if _, err := sender.Send(t.Context(), d); err == nil || len(err.Error()) > 1000 || len(d.Answer) > 400 || strings.Contains(err.Error(), `"x`) {
 				t.Errorf("answer %.200q, error %.1200v", d.Answer, err)
 			}
 		})
