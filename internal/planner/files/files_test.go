@@ -177,3 +177,26 @@ func TestSeveralQueuesGetANote(t *testing.T) {
 		t.Errorf("got %+v, %v", jobs, err)
 	}
 }
+
+func TestAHeaderIsNeverData(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"50%", "99.9%", "404", "2xx", "1m", "0.5", "1st try", "10.0.0.1:80", "2026-03-04", "-1"} {
+		for _, text := range []string{
+			"at,run_s,NAME\n@:00,1.5,7\n@:02,.25,8\n",
+			"NAME,at,run_s\n7,@:00,1.5\n8,@:02,.25\n",
+			"2026 report\nat;run_s;NAME\n1772616600;1.5;7\n1772616602;.25;8\n",
+			"Jobs,March\nat,run_s,NAME\n@:00,1.5,7\n@:02,.25,8\n",
+			"offset_s,run_s,NAME\n10,1.5,7\n12,.25,8\n",
+			"# at,run_s,NAME\n@:00,1.5,7\n@:02,.25,8\n",
+		} {
+			text = strings.Replace(text, "NAME", name, 1)
+			if got, err := read(text, Format{}); got != twoJobs {
+				t.Errorf("%q: %s, %v", text, got, err)
+			}
+		}
+	}
+	const pandas = "0,1\n@:00,1.5s\n@:02,250ms\n"
+	if got, err := read(pandas, Format{}); got != "[0s 2s] []" {
+		t.Errorf("%q: %s, %v", pandas, got, err)
+	}
+}

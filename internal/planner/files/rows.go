@@ -187,8 +187,13 @@ func split(sample []line, separator string) table {
 	}
 	// The header is a row of names right above a row with values. Titles can come before it.
 	const mostTitles = 20
-	for i := 0; i < min(mostTitles, len(t.rows)-1) && !isValue(t.rows[i].cells[0]); i++ {
+	for i := 0; i < min(mostTitles, len(t.rows)-1); i++ {
 		names, next := t.rows[i], t.rows[i+1]
+		isWide := 2*filled(names.cells) >= filled(t.rows[len(t.rows)-1].cells)
+		differs := differsFrom(names, t.rows[i+1:])
+		if isWide && !differs && isValue(names.cells[0]) {
+			break
+		}
 		if next.cells[0] == "Full label" {
 			t.fullLabels = next
 			i++
@@ -196,7 +201,7 @@ func split(sample []line, separator string) table {
 		}
 		// A chart's series can be named after an address or a status code.
 		isChart := slices.Contains([]string{grafanaTime, cloudWatchTime}, names.cells[0]) && isValue(next.cells[0])
-		if (isChart || !hasValue(names)) && hasValue(next) && 2*filled(names.cells) >= filled(t.rows[len(t.rows)-1].cells) {
+		if isWide && (isChart || differs || !hasValue(names)) && hasValue(next) && !differsFrom(next, t.rows[i+2:]) {
 			t.header, t.width = names.cells, len(names.cells)
 			t.rows = slices.DeleteFunc(t.rows[i+1:], func(r row) bool { return slices.Equal(r.cells, t.header) })
 			return t
@@ -209,12 +214,33 @@ func split(sample []line, separator string) table {
 	return t
 }
 
+// differsFrom reports whether a row names the columns of the rows below it. A name can look like a value, as 50%, 404 and
+// 2xx do, so we compare it with its column instead. A header has something else above the times, or, if the table has no
+// dates, a word above numbers.
+func differsFrom(names row, below []row) bool {
+	var aboveTimes, aboveNumbers bool
+	isTime := func(text string) bool { return isEpoch(text) || isDate(text) || clockTime.MatchString(text) }
+	for i, name := range names.cells {
+		c := column{index: i}
+		switch c.takeSample(below[:min(len(below), 5)]); {
+		case isBlank(name):
+		case c.has(isTime) && isTime(name):
+			return false
+		case c.has(isTime):
+			aboveTimes = true
+		case c.has(isNumber) && !isNumber(name) && unitOf(name) == 0:
+			aboveNumbers = true
+		}
+	}
+	return aboveTimes || aboveNumbers
+}
+
 // commentedHeader returns the names in a comment right above the first row, which is how NumPy writes a header.
 func (t table) commentedHeader(sample []line) []string {
 	for _, l := range sample {
 		if text, isComment := strings.CutPrefix(l.text, "#"); isComment && l.number == t.rows[0].line-1 {
 			names, _ := (&splitter{separator: t.separator}).add(line{l.number, text})
-			if t.width > 1 && len(names.cells) == t.width && !hasValue(names) {
+			if t.width > 1 && len(names.cells) == t.width && (!hasValue(names) || differsFrom(names, t.rows)) {
 				return names.cells
 			}
 		}
