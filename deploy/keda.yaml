@@ -2,8 +2,9 @@
 # for a minute at most. Prometheus must scrape relays and workers. Remove `replicas` from the
 # Deployment waybill-worker, because each `kubectl apply` would set it again.
 #
-# Replace job="waybill" in the query by the job of this installation. No other installation may
-# have the same job, because its backlog would start workers here: see docs/operate/monitor.md.
+# In the query, replace each job="waybill", cluster="", namespace="" with the labels of this
+# installation. Leave a label empty if your scrape doesn't add it. Until they match, the query
+# has no result, so KEDA reports an error instead of scaling by another installation's backlog.
 #
 #   predicted wait = ready deliveries × seconds per run / slots
 #   needed slots   = busy slots + ready deliveries × seconds per run / 60 seconds
@@ -32,10 +33,10 @@ spec:
         threshold: "20"
         ignoreNullValues: "false" # without metrics, the number of workers stays
         query: |
-          max(waybill_slots{job="waybill", state="busy"}) + sum(
-            max by (receiver) (waybill_ready{job="waybill"}) * (
-              sum by (receiver) (rate(waybill_run_seconds_sum{job="waybill"}[30m]))
-                / (sum by (receiver) (rate(waybill_run_seconds_count{job="waybill"}[30m])) > 0)
-              or max by (receiver) (waybill_ready{job="waybill"}) * 0 + 1
+          max(waybill_slots{job="waybill", cluster="", namespace="", state="busy"}) + sum(
+            max by (receiver) (waybill_ready{job="waybill", cluster="", namespace=""}) * (
+              sum by (receiver) (rate(waybill_run_seconds_sum{job="waybill", cluster="", namespace=""}[30m]))
+                / (sum by (receiver) (rate(waybill_run_seconds_count{job="waybill", cluster="", namespace=""}[30m])) > 0)
+              or max by (receiver) (waybill_ready{job="waybill", cluster="", namespace=""}) * 0 + 1
             )
           ) / 60

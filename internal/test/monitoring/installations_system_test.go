@@ -16,10 +16,12 @@ import (
 // Several installations can share one Prometheus. Each is one job, or one namespace in a job.
 
 // as returns the recording with a job in all series.
-func (r recording) as(job string) recording {
+func (r recording) as(job string) recording { return r.with("job", job) }
+
+func (r recording) with(label, value string) recording {
 	r.Series = slices.Clone(r.Series)
 	for i, series := range r.Series {
-		r.Series[i].Series = strings.Replace(series.Series, "{", fmt.Sprintf("{job=%q,", job), 1)
+		r.Series[i].Series = strings.Replace(series.Series, "{", fmt.Sprintf("{%s=%q,", label, value), 1)
 	}
 	return r
 }
@@ -106,7 +108,9 @@ func TestQueriesSelectOneInstallation(t *testing.T) {
 		s.relay()
 		s.worker(4)
 		s.pass(3*time.Minute, 50)
-	}).as("other")
+	})
+	other = other.as("other").alongside(other.as("waybill").with("cluster", "eu")).
+		alongside(other.as("waybill").with("namespace", "staging"))
 	both := record(t, "idle", func(s *site) {
 		s.relay()
 		s.worker(2)

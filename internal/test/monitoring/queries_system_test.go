@@ -36,7 +36,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	variables := strings.NewReplacer("$__rate_interval", "2m", "$job", "waybill")
+	variables := strings.NewReplacer("$__rate_interval", "2m", "$job", "waybill", "$cluster", "", "$namespace", "")
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
 			queries = append(queries, variables.Replace(target.Expr))
