@@ -174,3 +174,26 @@ func TestAReceiverEndsASchedule(t *testing.T) {
 		b.after(75*time.Second, "gone 01T06:00")
 	})
 }
+
+func TestOnlyAStoredMistakeCanBeSaved(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		const stored = "*/90 * * * *"
+		b.set(atSix, "acme")
+		b.db.Exec(`UPDATE #schedule_key SET spec = '` + stored + `'`)
+		b.set(atSix, "globex")
+		tx := b.begin()
+		for _, c := range [][3]string{{"new", stored, "@every 90m"}, {"globex", stored, "@every 90m"}, {"acme", "*-15 * * * *", "*/15"}} {
+			if err := b.setIn(tx, c[0], c[1]); !errors.Is(err, schedule.ErrInvalid) || !strings.Contains(err.Error(), c[2]) {
+				b.Errorf("%s for %s: %v", c[1], c[0], err)
+			}
+		}
+		b.must(b.setIn(tx, "acme", " */90  * * * *"))
+		for _, healthy := range []string{"*/60 * * * *", "0 */24 * * *", "1-15 * * * *", "0 0 */2 * 1", "@every 90m"} {
+			b.must(b.setIn(tx, "healthy", healthy))
+		}
+		b.must(tx.Commit())
+		if b.get("acme").Spec != stored || b.get("globex").Spec != atSix || b.db.Count("schedule_key") != 3 {
+			b.Error("a refusal has changed a key")
+		}
+	})
+}

@@ -30,7 +30,8 @@ var ErrInvalid = feature.ErrInvalid
 
 // Set gives a key its times, or changes them, as part of your transaction. The name is that of a schedule which your
 // program has declared with [waybill.EveryKey]. The key is any text of 1 to 255 bytes, such as a customer's id. The spec
-// is a cron expression or an interval as for [waybill.Every], and its times must be at least a minute apart.
+// is a cron expression or an interval as for [waybill.Every], and its times must be at least a minute apart. A
+// mistake such as "*/90 * * * *" is refused, unless the key already has that very spec.
 //
 // The new times start now. A time that was already due still fires, so saving the same spec again has no effect, and
 // nothing depends on how far behind the relays are. Until your transaction ends, only this key waits.

@@ -9,8 +9,8 @@ import (
 // maxWarnedSpecs limits the log and the memory, because customers can write any number of expressions.
 const maxWarnedSpecs = 100
 
-// WarnedSpecs has the expressions of keys, such as "*/90 * * * *", about which a relay has warned. Set can't do that,
-// because a store doesn't have a log, and it can't refuse them, because programs already use them.
+// WarnedSpecs has the expressions of keys, such as "*/90 * * * *", about which a relay has warned. Set refuses a new
+// mistake, but a stored one keeps firing, and an expression with ambiguous days may be what the customer wants.
 type WarnedSpecs map[string]bool
 
 // WarnOnce names the first key that it sees with each expression.
