@@ -76,6 +76,16 @@ func (s *section) checkEventPattern(event string) {
 	}
 }
 
+var objectInText = regexp.MustCompile(`(?s)^\s*(\[\s*)?\{(\s*|[^{].*:.*)\}[\s\]]*$`)
+
+// checkPayload finds an object in quotes or in a block of text, which receivers would get as one string.
+func (s *section) checkPayload(node *yaml.Node) {
+	if node = resolve(node); node.Style&yaml.TaggedStyle == 0 && objectInText.MatchString(node.Value) {
+		s.fail("payload", "this is a single string: remove its quotes or its | to get an object, "+
+			"or put !!str in front of it if you want the string")
+	}
+}
+
 // checkSharedRate finds a rate or a boolean where the name belongs.
 func (s *section) checkSharedRate() {
 	field, ok := s.fields["shared_rate"]

@@ -287,3 +287,17 @@ func TestWordsOfTheOutputAndOfOtherToolsGetTheirRemedy(t *testing.T) {
 		}
 	}
 }
+
+func TestAnObjectInQuotesIsNoPayload(t *testing.T) {
+	t.Parallel()
+	for payload, refused := range map[string]bool{
+		`'{"a": 1}'`: true, `"{a: 1}"`: true, `'{}'`: true, `'[{"a": 1}]'`: true, "|\n    {\"a\": 1}": true,
+		`{"a": 1}`: false, `!!str '{"a": 1}'`: false, `'{name}'`: false, `'{{ a: b }}'`: false, `{a: '{"b": 1}'}`: false,
+	} {
+		_, err := load(t, "receivers: [{key: a, event: x, exec: [sh]}]\n"+
+			"schedules:\n- name: s\n  cron: '@daily'\n  event: x\n  payload: "+payload+"\n")
+		if (err != nil) != refused || (refused && !strings.Contains(err.Error(), "!!str")) {
+			t.Errorf("%s: %v", payload, err)
+		}
+	}
+}
