@@ -326,8 +326,6 @@ func TestHeadersArriveAsTyped(t *testing.T) {
 			{[]string{"Note=a=1\nb=2"}, map[string]string{"Note": "a=1\nb=2"}, ""},
 			{[]string{"Tags: a=1,b=2"}, map[string]string{"Tags": "a=1,b=2"}, ""},
 			{[]string{"Tags=a=1,b=secret"}, map[string]string{"Tags": "a=1", "b": "secret"}, "--header 'Tags: VALUE'"},
-			{[]string{"Tags=a,Tags=secret"}, map[string]string{"Tags": "secret"}, "--header 'Tags: VALUE'"},
-			{[]string{"Tags=a", "Tags=secret"}, map[string]string{"Tags": "secret"}, "--header Tags"},
 		} {
 			b := setup(t, oneReceiver)
 			args := []string{"fire", "a", "--payload", "1"}

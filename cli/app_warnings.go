@@ -42,6 +42,14 @@ func (a *app) unusedIf(condition bool, cmd *cobra.Command, reason string, flags 
 	}
 }
 
+// refuseIf refuses a flag that would be ignored, where the result would then answer another question than was asked.
+func refuseIf(condition bool, cmd *cobra.Command, reason string, flags ...string) error {
+	if name := firstGiven(cmd.Flags(), flags); condition && name != "" {
+		return usagef("--%s would have no effect, because %s: remove it", name, reason)
+	}
+	return nil
+}
+
 // checkRepeats refuses a flag with several values, as in --file a --file b, because only the last one
 // would be used. It leaves out the flags of all commands, which scripts set first and then override.
 func (a *app) checkRepeats(cmd *cobra.Command) error {

@@ -41,20 +41,17 @@ func TestSettingsWithoutEffect(t *testing.T) {
 	b := setup(t, oneReceiver)
 	misspelled := b.file("more.yaml", "receivers: [{key: b, event: x, exec: [sh]}]\nlanes: {mial: {queue_lease: 1m}}")
 	for line, want := range map[string]string{
-		"relay --once --log-level WARNING --log-format JSON":      "",
-		"relay --once --keep Forever":                             "",
-		"relay --once --admin 127.0.0.1:0":                        "--admin",
-		"relay --once --ui-users users.txt":                       "--ui-users",
-		"relay --once --ui-label production":                      "--ui-label",
-		"relay --once --slots 2":                                  "--slots",
-		"relay --once --slots 2 --backend local: --lane mail":     "",
-		"relay --once --receivers " + misspelled:                  "lane mial",
-		"relay --once --backend " + b.backend + "&db=1&db=2":      "?db",
-		"retry --status failed --timeout 5s --yes":                "--timeout",
-		"list --limit 010":                                        "--limit",
-		"simulate --backlog 9 --no-window --max-wait 1s":          "--max-wait",
-		"simulate --backlog 9 --scenario slow --fault-share 0.5":  "--fault-share",
-		"simulate --backlog 9 --scenario queue-loss --slowdown 2": "--slowdown",
+		"relay --once --log-level WARNING --log-format JSON":  "",
+		"relay --once --keep Forever":                         "",
+		"relay --once --admin 127.0.0.1:0":                    "--admin",
+		"relay --once --ui-users users.txt":                   "--ui-users",
+		"relay --once --ui-label production":                  "--ui-label",
+		"relay --once --slots 2":                              "--slots",
+		"relay --once --slots 2 --backend local: --lane mail": "",
+		"relay --once --receivers " + misspelled:              "lane mial",
+		"relay --once --backend " + b.backend + "&db=1&db=2":  "?db",
+		"retry --status failed --timeout 5s --yes":            "--timeout",
+		"simulate --backlog 9 --no-window --max-wait 1s":      "--max-wait",
 	} {
 		// miniredis has no command CONFIG, which causes one more warning.
 		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n")-strings.Count(got, "cannot read the maxmemory-policy") != min(1, len(want)) || !strings.Contains(got, want) {

@@ -31,6 +31,34 @@ func TestRepeatedFlags(t *testing.T) {
 	})
 }
 
+func TestMistakesThatWouldChangeTheResult(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, oneReceiver)
+		jobs := b.file("jobs.csv", "at,run_s\n2026-03-04 09:30:00.1,1.5\n2026-03-04 09:30:02.3,.25\n")
+		for line, want := range map[string]string{
+			"list --limit 010": "write 10 or 8",
+			"fire x --payload 1 --header a=1 --header a=2":            "--header 'a: FIRST, SECOND'",
+			"size --backlog 9 --slots 9 --run 1s --growth 2":          "--growth would have no effect",
+			"size --cv 2 --arrivals-from " + jobs:                     "--cv would have no effect",
+			"simulate --arrivals 5 --arrivals-from " + jobs:           "--arrivals would have no effect",
+			"simulate --backlog 9 --scenario slow --fault-share 0.5":  "--fault-share would have no effect",
+			"simulate --backlog 9 --scenario queue-loss --slowdown 2": "--slowdown would have no effect",
+
+			"list --limit 007": "",
+			"fire x --payload 1 --header a=1 --header a=1":   "",
+			"size --backlog 9 --slots 9 --run 1s --growth 1": "",
+			"size --cv 2 --run 1s --arrivals-from " + jobs:   "",
+		} {
+			if want == "" {
+				b.succeeds(strings.Fields(line)...)
+			} else {
+				b.fails(2, []string{want}, strings.Fields(line)...)
+			}
+		}
+	})
+}
+
 func TestThereIsNoVariableForADryRun(t *testing.T) {
 	t.Setenv("WAYBILL_DRY_RUN", "1")
 	bubble.Test(t, func(t *testing.T) {

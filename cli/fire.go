@@ -56,7 +56,9 @@ that completion event, whose payload says how many succeeded, failed or were can
 		Args:        cobra.ArbitraryArgs,
 		Annotations: map[string]string{globalsInHelp: writerFlags},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			f.event.Headers = a.mergeHeaders(f.headers)
+			if f.event.Headers, err = a.mergeHeaders(f.headers); err != nil {
+				return err
+			}
 			switch hasPayload := cmd.Flags().Changed("payload"); {
 			case f.maxMiB < 1 || f.maxMiB > maxEventMiB:
 				return usagef("--max-mib %d: use 1 to %d", f.maxMiB, maxEventMiB)
@@ -205,10 +207,10 @@ func (h *headerFlag) Set(text string) error {
 	return err
 }
 
-// mergeHeaders warns where a value does not arrive as typed. It logs no values, because they can be secrets.
-func (a *app) mergeHeaders(flags headerFlag) map[string]string {
+// mergeHeaders warns of commas that separate headers. It shows no values, because they can be secrets.
+func (a *app) mergeHeaders(flags headerFlag) (map[string]string, error) {
 	if len(flags) == 0 {
-		return nil
+		return nil, nil
 	}
 	headers := map[string]string{}
 	for _, pairs := range flags {
@@ -219,10 +221,11 @@ func (a *app) mergeHeaders(flags headerFlag) map[string]string {
 		}
 		for _, pair := range pairs {
 			if earlier, repeated := headers[pair.Name]; repeated && earlier != pair.Value {
-				a.noEffect("--header "+pair.Name, "the header has several values, and only the last one is used")
+				return nil, usagef("--header %s has several values: keep one, or write --header %s",
+					escape.Shell(pair.Name), escape.Shell(pair.Name+": FIRST, SECOND"))
 			}
 			headers[pair.Name] = pair.Value
 		}
 	}
-	return headers
+	return headers, nil
 }

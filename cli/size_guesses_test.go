@@ -39,7 +39,7 @@ func TestAGuessAboutAFileIsInTheFirstLine(t *testing.T) {
 			{file("Time,enqueued", "120", 1), "--slots 10 --run 1s --count-unit row", 0, "--interval 0"},
 			{file("started_at,run_s", "1", 1), "--slots 10", 0, "--time-column"},
 		} {
-			args := append([]string{"size", "--check", "--arrivals-from", b.file("jobs.csv", c.text)}, strings.Fields(c.flags)...)
+			args := append([]string{"size", "--check", "--arrivals-from", b.file("jobs.csv", c.text)}, allUsable(c.flags)...)
 			if !strings.Contains(c.flags, "--wait") {
 				args = append(args, "--wait", "5s")
 			}

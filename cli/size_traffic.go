@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -51,8 +52,7 @@ func (a *app) readExport(cmd *cobra.Command, path string, format files.Format) (
 	}
 	defer in.close()
 	jobs, err := files.Read(in, in.name, format)
-	a.unusedIf(err == nil && jobs.Runs != nil, cmd, "the file has the run times", "cv", "p99")
-	return jobs, err
+	return jobs, cmp.Or(err, refuseIf(err == nil && jobs.Runs != nil, cmd, "the file has the run times", "cv", "p99"))
 }
 
 // checkTraffic checks the flags that choose the traffic and the goal for its wait.

@@ -21,7 +21,7 @@ func TestSizeFromCounts(t *testing.T) {
 		size := func(text string, flags ...string) (answer struct {
 			Slots int `json:"slots_needed"`
 		}) {
-			args := append([]string{"size", "--json", "--run", "1s", "--arrivals-from", b.file("counts.csv", text)}, flags...)
+			args := append([]string{"size", "--json", "--run", "1s", "--receiver-count", "1", "--arrivals-from", b.file("counts.csv", text)}, flags...)
 			if err := json.Unmarshal([]byte(b.succeeds(args...).out), &answer); err != nil {
 				t.Fatal(err)
 			}
@@ -94,7 +94,7 @@ func TestSizeForAWait(t *testing.T) {
 			{"size --backlog 1000 --run 1s --wait 10s", 0, "Use 99 slots"},
 			{"size --backlog 1000 --run 1s --wait 10s --rate-limit 5", 0, "5/s is too slow to start"},
 		} {
-			if got := b.run(strings.Fields(c.args)...); got.status != c.status || !strings.Contains(got.out+got.err, c.want) {
+			if got := b.run(allUsable(c.args)...); got.status != c.status || !strings.Contains(got.out+got.err, c.want) {
 				t.Errorf("%s: want status %d and %q, got %+v", c.args, c.status, c.want, got)
 			}
 		}

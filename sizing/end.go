@@ -6,11 +6,14 @@ import (
 	"math"
 	"sort"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // Slots returns the smallest number of slots with which a backlog ends within a time, at the load's confidence. It
 // returns 0 if no number is enough, because a single run can take longer or the rate limit is too low. The load needs
-// Run, or Drain and Workers. Unless the drain was measured, the result includes a reserve of a tenth.
+// Run, or Drain and Workers. Unless the drain was measured, the result includes a reserve of a tenth. It also includes
+// the slots that workers keep free for their other receivers, assuming the default of 10 slots for each worker.
 //
 // With a time of 0, the slots are for the arrivals alone. At the confidence, these wait no longer than one average
 // run, or one second if runs are shorter.
@@ -48,7 +51,8 @@ func slotsFor(load Load, goal value, fits func(*Load) bool) (int, error) {
 	if err := check(goal, value{"workers", float64(load.Workers), 1}); err != nil {
 		return 0, err
 	}
-	return load.fewestWorkers(fits), nil
+	runsOf := func(slots int) int { return share.Runs(slots, share.DefaultSlots, load.Receivers) }
+	return share.SlotsFor(load.fewestWorkers(fits), runsOf), nil
 }
 
 func (l *Load) latestEnd(drain float64) float64 {

@@ -51,6 +51,7 @@ func checkPlans(t *testing.T, plans int, mostRows, longestRun float64) {
 	inTime, withFewer, nearEnd, late := 0, 0, 0, 0
 	for seed := range uint64(plans) {
 		p := randomPlan(seed, mostRows, longestRun)
+		p.Receivers = 1 // the simulation has no spare slots
 		slots, err := Slots(p.Load, p.within)
 		if err != nil || slots == 0 {
 			t.Fatalf("%+v: %d slots, %v", p, slots, err)
@@ -94,7 +95,7 @@ func TestAdvisedSlotsAllowForTheSlowestRun(t *testing.T) {
 	t.Parallel()
 	for cv, within := range map[float64]time.Duration{0: 5 * time.Second, 0.5: 9 * time.Second, 1: 20 * time.Second, 2: 70 * time.Second} {
 		p := plan{Load: NewLoad(100), within: within}
-		p.Run, p.CV = time.Second, cv
+		p.Run, p.CV, p.Receivers = time.Second, cv, 1
 		slots, err := Slots(p.Load, within)
 		if err != nil || slots == 0 {
 			t.Fatalf("%+v: %d slots, %v", p, slots, err)

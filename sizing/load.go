@@ -22,6 +22,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/waybill-go/waybill/internal/flow/share"
 )
 
 // Errors of Size, Predict and Simulate.
@@ -51,9 +53,13 @@ type Load struct {
 	// Zero means Workers ÷ Run.
 	Drain   float64
 	Samples int           // settled rows in the measurement of Drain; 0 if it was not measured
-	Workers int           // runs at the same time in all processes; 0 is unknown
+	Workers int           // runs at the same time in all processes, so without spare slots; 0 is unknown
 	Run     time.Duration // average time of a run; 0 is unknown
 	CV      float64       // standard deviation of the run time ÷ its average
+
+	// Receivers is how many receivers each worker has, which decides how many of its slots it keeps free. Only [Slots]
+	// and [SlotsForWait] use it. NewLoad assumes three or more, which costs the most.
+	Receivers int
 
 	Arrivals   float64 // rows per second that become due later
 	Confidence float64 // share of such backlogs in which the last row starts in time
@@ -72,6 +78,7 @@ type Load struct {
 func NewLoad(backlog int) Load {
 	return Load{
 		Backlog: backlog, CV: 1, Confidence: 0.99, Relay: 1100 * time.Millisecond, StaleCost: 5 * time.Millisecond,
+		Receivers: share.SeveralReceivers,
 	}
 }
 

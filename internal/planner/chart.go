@@ -36,11 +36,11 @@ func (r *Report) Chart(points int) (chart plot.Chart, err error) {
 		stale.Points = append(stale.Points, plot.Point{X: lease, Y: messages})
 	}
 	wait := plot.Line{
-		Name: "Longest wait", Color: plot.Blue, Points: []plot.Point{{X: 0, Y: r.Wait}, {X: most, Y: r.Wait}},
+		Name: "Wait with reserve", Color: plot.Blue, Points: []plot.Point{{X: 0, Y: r.Wait}, {X: most, Y: r.Wait}},
 	}
 	chart = plot.Chart{
 		Title:    "Queue leases with --no-window",
-		Subtitle: fmt.Sprintf("The lease has to cover the longest wait in the queue, which is %s.", Short(r.Wait)),
+		Subtitle: fmt.Sprintf("The lease has to cover the longest wait in the queue and a reserve, %s in all.", Short(r.Wait)),
 		XLabel:   "Queue lease (seconds)",
 		XMax:     most,
 		Panels: []plot.Panel{

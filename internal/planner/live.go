@@ -38,6 +38,7 @@ func questionOf(name string, m ops.Measurement, declared *waybill.Registry, sinc
 	}
 	if m.AsynqQueue == "" { // an Outbox leaves the slots to Asynq
 		q.Processes, q.Receivers = m.Workers, m.Receivers
+		q.Size = int(math.Ceil(float64(m.Slots) / float64(max(1, m.Workers))))
 	}
 	if m.Limited.Receiver != "" {
 		q.limitTo(m)

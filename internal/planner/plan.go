@@ -17,6 +17,7 @@ func (q *Question) hasGoal() bool { return q.Within != 0 || q.Wait != 0 }
 // load returns the question in the terms of package sizing.
 func (q *Question) load() (load sizing.Load, err error) {
 	load = q.Load
+	load.Receivers = 0 // q.Workers accounts for the spare slots, because it knows the size of the workers
 	if q.Wait > 0 && q.Wait < q.Outage {
 		return load, fmt.Errorf("a wait of %s: %w: deliveries wait for the whole outage", Span(q.Wait.Seconds()), sizing.ErrInvalid)
 	}

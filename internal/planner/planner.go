@@ -18,6 +18,7 @@ import (
 
 // Answer replays the source's traffic if the request is about that, and otherwise calculates with averages.
 func Answer(ctx context.Context, source Source, req Request) (*Report, error) {
+	req.assumesReceivers = req.Live == nil && req.Given != nil && !req.gives("receiver-count")
 	trace, err := req.read(ctx, source)
 	if err != nil {
 		return nil, err
@@ -100,7 +101,10 @@ func (req Request) averages(wait time.Duration) Question {
 	if req.gives("arrivals") && req.gives("run", "p50") { // nothing comes from the history
 		q.Missing = ""
 	}
-	changesRate := q.Load.Workers > 0 && req.gives("slots", "run", "p50", "receiver-count", "processes")
+	if q.Live != nil && !req.gives("processes") { // teams add slots by adding workers, and each keeps some free
+		q.Processes = 0
+	}
+	changesRate := q.Load.Workers > 0 && req.gives("slots", "run", "p50", "receiver-count", "processes", "worker-slots")
 	if q.Live != nil && (changesRate || req.gives("rate")) {
 		q.Load.Samples, q.Live.LowerBound = 0, false
 		if !req.gives("rate") {
@@ -117,6 +121,9 @@ func (req Request) replay(trace *replay.Trace, running Workers) (*Replay, error)
 	q := req.Question
 	q.processesGiven, q.slotsGiven = req.gives("processes"), req.gives("slots")
 	q.P50, q.P99 = 0, 0 // the trace has the run times
+	if !req.gives("worker-slots") {
+		q.Size = 0 // and the sizes of the workers
+	}
 	if !req.gives("rate-limit") {
 		q.Load.RateLimit = 0 // and the receivers' own limits
 	}

@@ -27,6 +27,7 @@ type Question struct {
 	receivers                   []Receiver
 	workerSlots, runningWorkers int  // see sizeWorkers
 	processesGiven              bool // by the user; otherwise a replay adds or removes workers with the slots
+	assumesReceivers            bool // because the user hasn't said how many there are
 	slotsGiven                  bool // by the user, even if they are the running ones
 }
 

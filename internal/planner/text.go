@@ -84,7 +84,9 @@ func (r *Report) Reason() string {
 	if r.measured {
 		return fmt.Sprintf("Messages have waited %s in the queue.", Short(r.Wait))
 	}
-	return fmt.Sprintf("The last message is expected to wait up to %s in the queue (%s).", Short(r.Wait), r.percentile())
+	return fmt.Sprintf("The last message waits %s ÷ %s = %s. A reserve of %s for slower workers and chance makes that %s.",
+		Count(int(math.Round(r.MinLease*r.Load.Drain))), rateText(r.Load.Drain), inSeconds(r.MinLease),
+		inSeconds(r.Lease-r.MinLease), inSeconds(r.Lease))
 }
 
 // Effects returns what happens with the judged lease.
@@ -127,7 +129,7 @@ func (r *Report) Input() string {
 	case load.Samples > 0:
 		rate += fmt.Sprintf(" (measured on %s runs)", Count(load.Samples))
 	case r.question.Load.Drain == 0 || r.question.Load.Samples > 0:
-		rate += " (slots ÷ run time)"
+		rate += " (usable slots ÷ run time)"
 	}
 	var parts list
 	parts.add(load.Backlog > 0, "a backlog of "+words.Count(load.Backlog, "delivery", "deliveries"))

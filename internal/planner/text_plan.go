@@ -3,9 +3,11 @@ package planner
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/flow/share"
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
@@ -13,8 +15,8 @@ import (
 // fastDrain is the number of rows per second from which servers can be slower than the slots.
 const fastDrain = 1000
 
-const receiverCountHint = "If your workers run several receivers, pass --receiver-count, " +
-	"because each worker then keeps up to 2 slots free."
+const receiverCountHint = "This assumes that each worker runs three or more receivers. " +
+	"If yours run fewer, pass --receiver-count, with 1 for an Asynq Outbox."
 
 // answer returns the slots or the rate to use, what happens to the load, and what else decides these numbers.
 func (r *Report) answer() []string {
@@ -59,13 +61,56 @@ func (r *Report) answer() []string {
 	}
 	lines.addf(r.UsefulSlots > 0 && (r.RateNeeded > 0 || r.Load.Backlog > 0) && (q.Load.RateLimit > 0 || r.RateNeeded > 0),
 		"%s", r.limitText())
-	lines.addf(r.FreeSlots > 0, "Workers keep up to %d of the %s free for their other receivers.",
-		r.FreeSlots, slotsText(r.AllSlots()))
-	lines.addf(q.Receivers == 0 && q.Live == nil && r.AllSlots() > 0, receiverCountHint)
+	lines.addf(r.advised() > q.size() && q.Processes == 0 && q.Receivers > 1, "For %s, run %s with %s each.",
+		slotsText(r.advised()), words.Count((r.advised()+q.size()-1)/q.size(), "worker", "workers"), slotsText(q.size()))
+	lines.addf(r.FreeSlots > 0, "Workers keep up to %s of the %s free for their other receivers.",
+		Count(r.FreeSlots), slotsText(r.AllSlots()))
+	lines = append(lines, r.arithmetic()...)
+	lines.add(q.assumesReceivers && r.FreeSlots > 0, receiverCountHint)
 	lines.addf(q.Load.Arrivals > 0, "This assumes evenly random arrivals. Bursts wait longer, so replay real traffic "+
 		"with --live or --arrivals-from.")
 	lines.addf(r.rate() > fastDrain && r.Load.Samples == 0, "Check that your database and your queue can handle that throughput.")
 	return lines
+}
+
+// arithmetic returns the calculations behind the forecast and the advice, so that a reader can check them.
+func (r *Report) arithmetic() (lines list) {
+	q, load := r.question, r.Load
+	arrivals, run := q.Load.Arrivals, load.Run.Seconds()
+	lines.addf(load.Workers > 0 && run > 0 && q.Load.Drain == 0, "The capacity is %s ÷ %s = %s.",
+		words.Count(load.Workers, "usable slot", "usable slots"), Short(run), rateText(load.Drain))
+	if load.Backlog > 0 && !r.endless && r.rate() > arrivals {
+		left := rateText(r.rate())
+		if arrivals > 0 {
+			left = "(" + left + " − " + rateText(arrivals) + " of arrivals)"
+		}
+		lines.addf(true, "The backlog is %s ÷ %s = %s of work.",
+			Count(load.Backlog), left, inSeconds(float64(load.Backlog)/(r.rate()-arrivals)))
+	}
+	needed, rate := arrivals, rateText(arrivals)
+	if r.Within > 0 && load.Backlog > 0 {
+		needed, rate = needed+float64(load.Backlog)/r.Within, Count(load.Backlog)+" ÷ "+Span(r.Within)
+		if arrivals > 0 {
+			rate += " + " + rateText(arrivals)
+		}
+		rate = "(" + rate + ")"
+	}
+	busy, usable := needed*run, q.usable(r.advised())
+	if busy = math.Round(10*busy) / 10; busy > 0 && float64(usable) > busy && (r.Within > 0 || load.Backlog == 0) {
+		parts := list{plot.Number(busy) + " busy", plot.Number(math.Round(10*(float64(usable)-busy))/10) + " in reserve"}
+		parts.add(r.advised() > usable, Count(r.advised()-usable)+" kept free")
+		lines.addf(true, "The busy slots come to %s × %s = %s, so the advice is %s = %s.",
+			rate, Short(run), plot.Number(busy), strings.Join(parts, " + "), slotsText(r.advised()))
+	}
+	return lines
+}
+
+// inSeconds formats the result of a division like 1,400s (23m20s).
+func inSeconds(seconds float64) string {
+	if seconds < 60 {
+		return Short(seconds)
+	}
+	return Count(int(math.Round(seconds))) + "s (" + Span(math.Round(seconds)) + ")"
 }
 
 // advice returns the slots or the rate to use, or "" if the question has no goal.
@@ -187,7 +232,8 @@ func (q *Question) Command() string {
 	flags.addf(q.Within > 0, "--within %v", Span(q.Within.Seconds()))
 	flags.addf(q.Wait > 0, "--wait %v", Span(q.Wait.Seconds()))
 	flags.addf(true, "--receiver-count %v", q.Receivers)
-	flags.addf(q.Processes > 1, "--processes %v", q.Processes)
+	flags.addf(q.Processes > 0, "--processes %v", q.Processes)
+	flags.addf(q.Processes == 0 && q.Receivers > 1 && q.size() != share.DefaultSlots, "--worker-slots %v", q.Size)
 	flags.addf(true, "--lease %v", Span(load.Lease.Seconds()))
 	flags.add(q.NoWindow, "--no-window")
 	return strings.Join(flags, " ")

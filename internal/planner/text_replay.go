@@ -34,8 +34,8 @@ func (p *Replay) answer() (lines list) {
 	lines.add(p.Needed > 0 && p.Typical > 0 && p.Needed >= 2*p.Typical, "Unusual traffic decides this answer, and a typical day "+
 		"needs at most half as many slots. If that was an import that can wait, give it its own lane.")
 	lines.add(true, p.longRuns())
-	lines.add(p.Today == nil && !q.processesGiven, "For workers of another size, pass --slots and --processes.")
-	lines.add(q.Receivers == 0 && p.Today == nil, receiverCountHint)
+	lines.add(p.Today == nil && !q.processesGiven && q.Size == 0, "For workers of another size, pass --worker-slots.")
+	lines.add(q.assumesReceivers, receiverCountHint)
 	lines.add(q.Wait == 0, "To plan for a different wait, pass --wait.")
 	return lines
 }

@@ -6,7 +6,11 @@
 // without one. It also never holds more than Most, so that this slot stays free when a second key hangs.
 package share
 
-import "time"
+import (
+	"math"
+	"sort"
+	"time"
+)
 
 const (
 	// LongRun is the length from which runs are long. Other work is not expected to wait for the end of one.
@@ -31,6 +35,20 @@ func Spare(slots, receivers int) int {
 		most = 1
 	}
 	return max(0, min(most, receivers-1, slots-1))
+}
+
+// SeveralReceivers is the number of receivers from which a worker keeps the most slots free. Plans assume it by default.
+const SeveralReceivers = 3
+
+// Runs returns how many runs one receiver can have at once, if the slots are divided into workers of a size. The last
+// worker gets the rest, so that one more slot never means fewer runs.
+func Runs(slots, size, receivers int) int {
+	return slots - slots/size*Spare(size, receivers) - Spare(slots%size, receivers)
+}
+
+// SlotsFor returns the fewest slots that allow that many runs at once. runsOf must never fall as the slots grow.
+func SlotsFor(runs int, runsOf func(slots int) int) int {
+	return sort.Search(math.MaxInt32, func(slots int) bool { return runsOf(slots) >= runs })
 }
 
 // recentRun is for how long after a receiver's last run a small worker keeps a slot free for it.

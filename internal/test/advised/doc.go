@@ -6,6 +6,8 @@
 // test measures the waits in its receivers, so it doesn't share any code with the planner. The soak also
 // runs some scenarios on Asynq, River and RabbitMQ, on the wall clock.
 //
+// A second test does the same for the default answer from averages, with up to five receivers and 500 runs a second.
+//
 // The seed fixes the traffic, but not the order of goroutines or the random part of a backoff. -v prints each result:
 //
 //	go test ./internal/test/advised -v -seeds 17

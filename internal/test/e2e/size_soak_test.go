@@ -30,7 +30,7 @@ func TestAdvisedSlotsEndInTime(t *testing.T) {
 			b.use(services.OwnRedis(t).URL)
 			b.open(waybill.NewRegistry("shop"), receivers)
 
-			question := fmt.Sprintf("size --backlog %d --run 1s --cv 0.3 --within %s --json", mails, within)
+			question := fmt.Sprintf("size --backlog %d --run 1s --cv 0.3 --within %s --receiver-count 1 --json", mails, within)
 			var advice struct {
 				Slots int     `json:"slots_needed"`
 				End   float64 `json:"end_seconds"`

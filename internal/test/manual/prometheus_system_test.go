@@ -129,8 +129,9 @@ func TestPlanningFromPrometheus(t *testing.T) {
 	}
 	url := startPrometheus(t, samples.String())
 
-	// The 3,120 jobs of a busy minute take 800 ms each, and have 65 seconds to start, which needs about 39 slots.
-	isRight := func(p plan) bool { return p.Slots >= 38 && p.Slots <= 42 }
+	// The 3,120 jobs of a busy minute take 800 ms each, and have 65 seconds to start, which keeps about 39 slots
+	// busy. Workers keep a fifth of theirs free.
+	isRight := func(p plan) bool { return p.Slots >= 47 && p.Slots <= 53 }
 	for _, block := range blocks {
 		for i, c := range cases {
 			second := []int{0, 51, 22, 37}[i]

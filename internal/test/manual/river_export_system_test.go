@@ -30,7 +30,7 @@ SELECT 'mail', '{}', 5, now() + interval '1h' * sign(n - 10.5) FROM generate_ser
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if out := outputOf(t, dir, block[2]); !strings.HasPrefix(out, "Run 4 workers with 10 slots each.") || !strings.Contains(out, "replays 100 deliveries") {
+	if out := outputOf(t, dir, block[2]); !strings.HasPrefix(out, "Run 5 workers with 10 slots each.") || !strings.Contains(out, "replays 100 deliveries") {
 		t.Errorf("the answer is:\n%s", out)
 	}
 }
