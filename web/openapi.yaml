@@ -154,7 +154,7 @@ paths:
         - {name: p50, in: query, description: median run time in seconds; replaces run, schema: {type: number}}
         - {name: p99, in: query, description: p99 run time in seconds; replaces cv, schema: {type: number}}
         - {name: receiver_count, in: query, description: receivers of each worker, schema: {type: number}}
-        - {name: processes, in: query, description: workers that share the slots, schema: {type: number}}
+        - {name: processes, in: query, description: "a fixed number of workers that share the slots; by default, more slots mean more workers", schema: {type: number}}
         - {name: no_window, in: query, description: also show the lease without a window, schema: {type: boolean}}
       responses: {"200": {description: The lane, content: {application/json: {schema: {$ref: "#/components/schemas/web.Lane"}}}}}
   /api/retry:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -54,6 +55,9 @@ func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 // Measurements returns what is measured on the lane, as the command prints it.
 func (l *lanePage) Measurements() []string {
+	if l.Plan == nil {
+		return l.Lines()
+	}
 	return planner.Measurements(&l.laneData.Lane, l.Plan.Advice)
 }
 
@@ -104,28 +108,48 @@ func lane(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	since, err := r.since(running.Now, time.Time{})
-	if err != nil {
-		return nil, err
-	}
+	since, badSince := r.since(running.Now, time.Time{})
 	lane := r.judge(r.PathValue("lane"), running, since)
 	r.shareTraffic(lane)
-	if err := r.plan(lane, r.asksForReplay()); err != nil {
-		return nil, err
+	err = r.plan(lane, r.asksForReplay(), badSince)
+	if err == nil {
+		err = r.illustrate(lane)
 	}
+	if r.api || statusOf(err) != http.StatusBadRequest {
+		return lane, err
+	}
+	if lane.Form.Refusal = err.Error(); badSince != nil {
+		lane.Form.SinceMistake = strings.TrimPrefix(badSince.Error(), "since="+lane.Form.Since+": ")
+	}
+	if badSince != nil || lane.Form.check() != nil {
+		lane.Form.Refusal = "Correct the marked input to get an answer."
+	}
+	return lane, nil
+}
+
+// status makes a page that keeps its form instead of an answer count as a refusal.
+func (l *lanePage) status() int {
+	if l.Form.Refusal != "" {
+		return http.StatusBadRequest
+	}
+	return http.StatusOK
+}
+
+// illustrate adds the simulation and the charts.
+func (r *request) illustrate(lane *lanePage) (err error) {
 	if r.api || lane.Form.NoWindow { // otherwise the page doesn't show it
 		if lane.Plan.Burst, err = simulate(lane.Plan.Advice.Load); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if r.api {
-		return lane, nil
+		return nil
 	}
 	if lane.halts, err = r.haltsOf(lane.Name()); err != nil {
-		return nil, err
+		return err
 	}
 	lane.Picture, err = newPicture(lane)
-	return lane, err
+	return err
 }
 
 // haltsOf returns a sentence for each reason why a lane's deliveries aren't running now.
@@ -169,18 +193,19 @@ func (r *request) judge(name string, running ops.Measurement, since time.Time) *
 }
 
 // plan reads the form and answers it. Unless the URL names a period, a lane with too few runs gets the form for averages.
-func (r *request) plan(l *lanePage, replays bool) (err error) {
+func (r *request) plan(l *lanePage, replays bool, badSince error) error {
+	l.Form = r.readScenario(l.source.Question(), replays)
+	if err := cmp.Or(l.Form.check(), badSince); err != nil {
+		return err
+	}
 	if r.FormValue("since") != "" && !replays {
 		return refuse("since replays what happened, but the other parameters describe another load: remove one")
-	}
-	if l.Form, err = r.readScenario(l.source.Question(), replays); err != nil {
-		return err
 	}
 	form, req := l.Form, l.Form.request(l.source.Question())
 	report, err := planner.Answer(r.Context(), l.source, req)
 	switch tooFew := errors.Is(err, traffic.ErrTooFew); {
 	case tooFew && form.Since == "":
-		return r.plan(l, false)
+		return r.plan(l, false, nil)
 	case !tooFew && errors.As(err, new(planner.HistoryError)):
 		return err
 	case errors.Is(err, sizing.ErrNoDrain):

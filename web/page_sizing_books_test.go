@@ -90,8 +90,8 @@ func TestSizingNamesFieldsInsteadOfFlags(t *testing.T) {
 					time.Now().Add(-lostAgo).Truncate(time.Minute).UnixMicro()))
 			}
 			time.Sleep(time.Hour)
-			pages := b.get(http.StatusBadRequest, "/sizing/mail?backlog=100&within=1&workers=0")
-			for _, path := range []string{"", "/mail", "/mail?wait=0&workers=2", "/mail?question=steady", "/mail?backlog=100&within=7"} {
+			pages := b.get(http.StatusBadRequest, "/sizing/mail?backlog=100&within=1s&workers=0")
+			for _, path := range []string{"", "/mail", "/mail?wait=0&workers=2", "/mail?question=steady", "/mail?backlog=100&within=7s"} {
 				pages += b.get(http.StatusOK, "/sizing"+path)
 			}
 			if found := flag.FindAllString(notProse.ReplaceAllString(pages, " "), -1); found != nil {

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"html/template"
 	"math"
 	"slices"
@@ -35,6 +36,9 @@ type scenario struct {
 	Since    string // the period of that, as it was typed
 	NoWindow bool
 	Unfolded bool // an input that is usually folded away has been changed
+
+	SinceMistake string // why Since can't be read
+	Refusal      string // why there is no answer
 
 	inputs []slider
 }
@@ -71,7 +75,9 @@ type slider struct {
 	Optional          bool    // it can be 0
 	typical           float64 // gives the range if the value is 0
 	folded            bool
-	given             bool // the URL has a value for it
+	given             bool   // the URL has a value for it
+	typed             string // that value
+	err               error  // why it can't be used
 }
 
 // The units that an input can also be written in, as in 30m or 100/min.
@@ -96,7 +102,7 @@ var sliders = []slider{
 	{Name: "p50", Label: "Median run time", Unit: inSeconds, Max: 3600, Step: 0.001, Optional: true, typical: 1},
 	{Name: "p99", Label: "p99 run time", Unit: inSeconds, Max: 86400, Step: 0.001, Optional: true, typical: 10},
 	{Name: "receiver_count", Label: "Receivers", Unit: "per worker", Max: 1e4, Step: 1},
-	{Name: "processes", Label: "Worker processes", Max: 1e4, Step: 1},
+	{Name: "processes", Label: "Worker processes", Max: 1e4, Step: 1, Optional: true, typical: 5},
 }
 
 // inFields rewords the planner's hints, which name the command's flags, for the fields of the form.
@@ -135,7 +141,7 @@ func startValues(question string, measured planner.Question) map[string]float64 
 	values := map[string]float64{
 		"workers": workers, "run": run, "cv": math.Round(100*load.CV) / 100, "growth": 1,
 		"arrivals": roundTo(load.Arrivals, 3), "rate_limit": roundTo(load.RateLimit, 4),
-		"receiver_count": float64(measured.Receivers), "processes": float64(measured.Processes),
+		"receiver_count": float64(measured.Receivers),
 	}
 	someArrivals := cmp.Or(values["arrivals"], roundTo(workers/run/2, 2)) // or else the question would be pointless
 	switch question {
@@ -160,7 +166,7 @@ func startValues(question string, measured planner.Question) map[string]float64 
 
 // readScenario reads the URL. Without a question, its parameters describe a burst, as they did before there were
 // presets. Only a visitor who asks nothing at all sees today's load, provided that there is any.
-func (r *request) readScenario(measured planner.Question, replays bool) (*scenario, error) {
+func (r *request) readScenario(measured planner.Question, replays bool) *scenario {
 	measured.Load.Run = planner.SlotTime(measured)
 	s := &scenario{Question: questionParam.of(r), NoWindow: measured.Live.NoWindow, inputs: slices.Clone(sliders)}
 	if r.given[noWindowParam.name] != nil {
@@ -182,10 +188,7 @@ func (r *request) readScenario(measured planner.Question, replays bool) (*scenar
 	s.Unfolded = s.NoWindow != measured.Live.NoWindow
 	for i := range s.inputs {
 		in := &s.inputs[i]
-		first, err := in.read(r, start[in.Name])
-		if err != nil {
-			return nil, err
-		}
+		first := in.read(r, start[in.Name])
 		switch in.Name {
 		case "workers", "arrivals", "run":
 		case "backlog", "outage", "within", "rate_limit":
@@ -196,10 +199,21 @@ func (r *request) readScenario(measured planner.Question, replays bool) (*scenar
 			in.folded = !replays && first == 1 && in.Value == 1
 		default:
 			in.folded = true
-			s.Unfolded = s.Unfolded || in.Value != first || (replays && in.Name == "processes" && in.given)
+			s.Unfolded = s.Unfolded || in.Value != first
+		}
+		in.folded = in.folded && in.err == nil
+	}
+	return s
+}
+
+// check refuses the first value that can't be used.
+func (s *scenario) check() error {
+	for _, in := range s.inputs {
+		if in.err != nil {
+			return refuse("%s=%.60s: %w", in.Name, in.typed, in.err)
 		}
 	}
-	return s, nil
+	return nil
 }
 
 // Presets returns the choices above the answer.
@@ -208,9 +222,8 @@ func (*scenario) Presets() []preset { return presets }
 // Inputs returns the inputs that are folded away, or the ones that the question needs.
 func (s *scenario) Inputs(folded bool) (all []sliderView) {
 	for _, in := range s.inputs {
-		if in.folded == folded && (!s.Replays || slices.Contains(replayInputs, in.Name)) {
-			// In a replay, adding slots should add workers. A prefilled number of processes would make each worker larger.
-			all = append(all, sliderView{in, s.Replays && in.Name == "processes" && !in.given})
+		if in.folded == folded && (!s.Replays || slices.Contains(replayInputs, in.Name) || in.err != nil) {
+			all = append(all, sliderView{in})
 		}
 	}
 	return all
@@ -234,7 +247,7 @@ func (s *scenario) reachSlots(slots int) {
 // request returns what the form asks about a lane.
 func (s *scenario) request(measured planner.Question) planner.Request {
 	q := s.averages(measured)
-	given := map[string]bool{"slots": s.input("workers").given, "processes": s.input("processes").given}
+	given := map[string]bool{"slots": s.input("workers").given, "processes": q.Processes > 0}
 	req := planner.Request{
 		Question: measured, Scenario: q, AveragesOnly: !s.Replays, Growth: s.value("growth"),
 		Given: func(input string) bool { return given[input] },
@@ -257,6 +270,7 @@ func (s *scenario) averages(measured planner.Question) *planner.Question {
 	q.Load.Workers, q.Load.Run, q.Load.CV, q.Load.Lease = int(given("workers")), seconds("run"), given("cv"), measured.Load.Lease
 	q.Load.Arrivals, q.Load.RateLimit = roundTo(given("arrivals")*given("growth"), 12), given("rate_limit")
 	q.Receivers, q.Processes = int(given("receiver_count")), int(given("processes"))
+	q.Size = measured.Size
 	if !s.Replays || q.Load.Workers == 0 { // beside a replay, it only needs a goal to find some slots
 		q.Wait = seconds("wait")
 	}
@@ -270,24 +284,31 @@ func (s *scenario) averages(measured planner.Question) *planner.Question {
 func (s slider) Text() string { return strconv.FormatFloat(s.Value, 'f', -1, 64) }
 
 // read sets the value from the URL, or else from the preset. It returns the preset's value, within the slider's limits.
-func (s *slider) read(r *request, preset float64) (first float64, err error) {
+func (s *slider) read(r *request, preset float64) (first float64) {
 	least, most, finest := s.Step, s.Max, s.Step
 	if s.Optional {
 		least = 0
 	}
 	first = min(most, max(least, preset))
 	s.Value, s.Max = first, 0
-	if text := r.FormValue(s.Name); text != "" {
-		s.given = true
-		if s.Value, err = s.parse(text); err != nil {
-			return 0, refuse("%s=%.60s: %w", s.Name, text, err)
-		}
-		if s.Value < least || s.Value > most {
-			return 0, refuse("%s=%.60s is out of range: use %v to %.0f", s.Name, text, least, most)
+	if query := r.URL.Query(); query.Has(s.Name) { // r.Form has lost the empty values
+		s.given, s.typed = true, query.Get(s.Name)
+		switch value, err := s.parse(s.typed, r.api); {
+		case s.typed == "" && s.Name == "processes": // it starts empty
+		case s.typed == "" && s.Optional:
+			s.err = errors.New("enter a value, or 0 to leave it out")
+		case s.typed == "":
+			s.err = errors.New("enter a value")
+		case err != nil:
+			s.err = err
+		case value < least || value > most:
+			s.err = fmt.Errorf("the value is out of range: use %v to %.0f %s", least, most, s.Unit)
+		default:
+			s.Value = value
 		}
 	}
 	s.reach(min(most, max(4*cmp.Or(first, s.typical), 2*s.Value)), finest)
-	return first, nil
+	return first
 }
 
 // reach makes the slider go at least up to a value, in round steps that are multiples of finest.
@@ -299,21 +320,36 @@ func (s *slider) reach(value, finest float64) {
 	s.Step = roundTo(finest*math.Ceil(plot.Limit(s.Max/400, 1)/finest-1e-9), 6)
 }
 
-func (s *slider) parse(text string) (float64, error) {
-	switch s.Unit {
-	case inSeconds:
+// parse uses the same readers as the flags of bridge size. Only the API, whose times are numbers of seconds, can leave
+// out their unit.
+func (s *slider) parse(text string, api bool) (float64, error) {
+	switch {
+	case s.Unit == inSeconds && api:
 		length, err := parse.Seconds(text)
 		return length.Seconds(), err
-	case perSecond:
+	case s.Unit == inSeconds:
+		length, err := parse.Duration(text)
+		return length.Seconds(), err
+	case s.Unit == perSecond:
 		return parse.Rate(text)
+	case s.Name == "cv":
+		return parse.Share(text)
+	case s.Name == "growth":
+		return parse.Float(text)
 	}
-	return parse.Float(text) // a step of the slider can be a fraction
+	n, err := parse.Int(text)
+	return float64(n), err
 }
 
 // sliderView has the methods for the template. Those of slider itself would be a part of the API.
-type sliderView struct {
-	slider
-	empty bool // its field shows no value
+type sliderView struct{ slider }
+
+// Mistake says why the value can't be used, or is empty.
+func (s sliderView) Mistake() string {
+	if s.err == nil {
+		return ""
+	}
+	return strings.TrimSpace(s.err.Error())
 }
 
 // IsTime reports whether the value is a duration.
@@ -329,10 +365,14 @@ func (s sliderView) Min() float64 {
 
 // Written returns the value as people write it.
 func (s sliderView) Written() string {
-	if s.empty {
+	switch {
+	case s.err != nil:
+		return s.typed
+	case s.Name == "processes" && s.Value == 0:
 		return ""
-	}
-	if s.IsTime() && s.Value > 0 && s.Value == math.Round(1000*s.Value)/1000 { // Span rounds to milliseconds
+	case s.IsTime() && s.Value != math.Round(1000*s.Value)/1000: // Span rounds to milliseconds
+		return s.Text() + "s"
+	case s.IsTime() && s.Value > 0:
 		return planner.Span(s.Value)
 	}
 	return s.Text()

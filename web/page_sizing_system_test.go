@@ -32,7 +32,7 @@ func openSizing(t *testing.T, options browser.Options, query string) (tab *brows
 
 func TestSizingFollowsItsForm(t *testing.T) {
 	t.Parallel()
-	tab, _ := openSizing(t, browser.Options{}, "?backlog=100000&run=0.3&workers=0&receiver_count=1")
+	tab, _ := openSizing(t, browser.Options{}, "?backlog=100000&run=0.3s&workers=0&receiver_count=1")
 	enter := func(selector, value string) {
 		tab.Eval(fmt.Sprintf(`{ const input = document.querySelector(%q); input.value = %q;
 			input.dispatchEvent(new Event("input", {bubbles: true})) }`, selector, value))
@@ -49,12 +49,19 @@ func TestSizingFollowsItsForm(t *testing.T) {
 	}
 
 	enter("#outage", "soon")
-	tab.WaitFor("outage=soon")
+	tab.WaitFor("Correct the marked input")
+	if got := tab.Eval(`document.querySelector("#outage[aria-invalid=true] ~ .mistake").textContent`); got == "" {
+		t.Error("the field doesn't say what is wrong")
+	}
+	if *screenshots != "" {
+		save(t, filepath.Join(*screenshots, "sizing-mistake.webp"), tab)
+	}
 	enter("#outage", "")
+	tab.WaitFor("enter a value, or 0")
+	enter("#outage", "0")
 	enter("#within", "1h30m")
 	tab.WaitFor("to finish within 1h30m.")
 	poll.Until(t, "the slider to follow its field", func() bool { return tab.Eval(`document.querySelector("#within-slider").value`) == "5400" })
-	tab.Click("More inputs")
 	tab.Click("Relays run with")
 	tab.WaitFor("Time since the burst")
 

@@ -346,7 +346,7 @@ func TestSizingIsNotGreenWhileNothingIsDelivered(t *testing.T) {
 				t.Errorf("the answer is green during a pause: %v", err)
 			}
 		}
-		if page := b.get(http.StatusBadRequest, "/sizing/mail?p50=1"); !strings.Contains(page, "needs a p99") {
+		if page := b.get(http.StatusBadRequest, "/sizing/mail?p50=1s"); !strings.Contains(page, "needs a p99") {
 			t.Errorf("a median alone gets no advice: %s", page)
 		}
 	})
@@ -402,8 +402,8 @@ func TestSizingSliders(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
-		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1&no_window=true", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
-			"15,886 deliveries start before", "bridge size --backlog 28000 --slots 20 --run 1s --within 30m --receiver-count 1 --lease 15m --no-window")
+		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1s&no_window=true", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
+			"15,886 deliveries start before", "28,000 ÷ 20/s = 1,400s", "A reserve of 190s", "bridge size --backlog 28000 --slots 20 --run 1s --within 30m --receiver-count 1 --lease 15m --no-window")
 		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 			t.Errorf("the page has %q, which its policy forbids", inline)
 		}
@@ -414,7 +414,7 @@ func TestSizingSliders(t *testing.T) {
 				t.Errorf("%s of a chart is not in sizing.css, so it stays the same in the dark", color)
 			}
 		}
-		for _, query := range []string{"backlog=-1", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1", "run=0", "within=0&workers=0", "p50=1", "outage=1h", "rate_limit=-1", "processes=0", "no_window=2", "question=why", "growth=0", "cv=-1", "arrivals=-1", "backlog=1000000&workers=1&run=3600"} {
+		for _, query := range []string{"backlog=-1", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1s", "run=0", "within=0&workers=0", "p50=1s", "outage=1h", "rate_limit=-1", "processes=-1", "no_window=2", "question=why", "growth=0", "cv=-1", "arrivals=-1", "backlog=1000000&workers=1&run=1h"} {
 			b.get(http.StatusBadRequest, "/sizing/mail?"+query)
 		}
 		if page := b.has("/sizing/mail?backlog=0&no_window=true"); regexp.MustCompile(`[", ]NaN`).MatchString(page) {
@@ -424,11 +424,50 @@ func TestSizingSliders(t *testing.T) {
 	})
 }
 
+func TestSizingShowsABadValueBesideItsField(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		for query, want := range map[string]string{
+			"backlog=28.000": "thousands or a fraction", "backlog=": "enter a value", "workers=2.5": "whole number",
+			"run=": "enter a value", "within=30": "unit", "receiver_count=1.5": "whole number", "growth=1,5": "decimal point",
+			"processes=1e9": "out of range", "since=soon": "write",
+		} {
+			name, typed, _ := strings.Cut(query, "=")
+			page := b.get(http.StatusBadRequest, "/sizing/mail?arrivals=7&"+query)
+			_, mistake, _ := strings.Cut(page, `<p id="`+name+`-mistake"`)
+			mistake, _, _ = strings.Cut(mistake, "</p>")
+			keepsForm := strings.Contains(page, `name="`+name+`" value="`+typed+`"`) && strings.Contains(page, `name="arrivals" value="7"`)
+			if !strings.Contains(mistake, want) || !keepsForm || strings.Contains(page, "Slots needed") {
+				t.Errorf("%s: the field says %q, want %q, the form as it was typed (%t) and no answer", query, mistake, want, keepsForm)
+			}
+			if name != "within" { // the API has seconds
+				b.get(http.StatusBadRequest, "/api/sizing/mail?"+query)
+			}
+		}
+		b.has("/sizing/mail?backlog=28,000&cv=50%25&processes=", "--backlog 28000", "--cv 0.5")
+	})
+}
+
+// Each worker that a team adds keeps slots free too.
+func TestSizingAddsWorkersOfTodaysSize(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupSizing(t)
+		worker := store.Process{ID: "host:2:bb", Kind: "worker", Lanes: []string{"mail"}, Slots: 8, Receivers: []string{"mail.receipt", "a", "b"}}
+		if err := b.store.Heartbeat(t.Context(), worker); err != nil {
+			t.Fatal(err)
+		}
+		b.has("/sizing/mail?question=steady&arrivals=50&run=1s&receiver_count=3", "run 10 workers with 8 slots each", "--worker-slots 8")
+		b.has("/sizing/mail?question=steady&arrivals=50&run=1s&receiver_count=3&processes=1", "Use 58 slots", "--processes 1")
+	})
+}
+
 func TestSizingAnswersThePlanner(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
-		const path = "/sizing/mail?backlog=50000&run=2&within=30m&arrivals=10"
+		const path = "/sizing/mail?backlog=50000&run=2s&within=30m&arrivals=10"
 		load := sizing.NewLoad(50_000)
 		load.Workers, load.Run, load.Arrivals, load.Lease = 87, 2*time.Second, 10, 15*time.Minute
 		q := planner.Question{Load: load, Workers: planner.Workers{Receivers: 1}, Within: 30 * time.Minute}
@@ -440,13 +479,13 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 			"bridge size --backlog 50000 --arrivals 10 --slots 87 --run 2s --within 30m")...)
 		b.has(path, "Use 87 slots to finish within 30m.", "With 20 slots, deliveries arrive at least as fast")
 		b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
-		b.has("/sizing/mail?backlog=100&run=600", "Allow more time")
+		b.has("/sizing/mail?backlog=100&run=10m", "Allow more time")
 		for query, want := range map[string][]string{ // TestPlannersQuestions of package cli has these commands
 			"backlog=0&within=0&arrivals=50":                              {"Use 56 slots to keep up with 50 deliveries/s.", "size --arrivals 50 --run 1s "},
 			"backlog=200000&arrivals=20/s&within=6h":                      {"Use 33 slots", "up to 1h41m"},
 			"backlog=100000&p50=1s&p99=20s&within=1h":                     {"Use 38 slots", "size --backlog 100000 --p50 1s --p99 20s --within 1h"},
-			"backlog=1e5&run=0.3&rate_limit=20&within=1h":                 {"You need 28/s", "--rate-limit 20 "},
-			"backlog=0&outage=1h&arrivals=20&run=0.5":                     {"Use 34 slots", "outage's 72,000 deliveries", "--outage 1h"},
+			"backlog=1e5&run=0.3s&rate_limit=20&within=1h":                {"You need 28/s", "--rate-limit 20 "},
+			"backlog=0&outage=1h&arrivals=20&run=0.5s":                    {"Use 34 slots", "outage's 72,000 deliveries", "--outage 1h"},
 			"backlog=0&within=0&arrivals=50&receiver_count=3&processes=4": {"Use 64 slots", "--receiver-count 3 --processes 4"},
 		} {
 			b.has("/sizing/mail?workers=0&"+query, want...)
@@ -480,12 +519,12 @@ func TestSizingPresetsShowOnlyTheirInputs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
 		for query, want := range map[string]string{
-			"question=today":                "workers arrivals run",
-			"question=burst":                "workers backlog within arrivals run",
-			"question=outage":               "workers outage within arrivals run",
-			"question=growth":               "workers growth arrivals run",
-			"question=today&rate_limit=5":   "workers arrivals run rate_limit",
-			"backlog=5&outage=1&arrivals=1": "workers backlog outage within arrivals run",
+			"question=today":                 "workers arrivals run",
+			"question=burst":                 "workers backlog within arrivals run",
+			"question=outage":                "workers outage within arrivals run",
+			"question=growth":                "workers growth arrivals run",
+			"question=today&rate_limit=5":    "workers arrivals run rate_limit",
+			"backlog=5&outage=1s&arrivals=1": "workers backlog outage within arrivals run",
 		} {
 			shown, folded, _ := strings.Cut(b.has("/sizing/mail?"+query), "<details>")
 			var got []string

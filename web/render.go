@@ -194,6 +194,8 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		p.Error = errorText(err.Error(), r.typed())
 		p.Status = status
 		p.Refresh = status >= 500
+	} else if form, ok := data.(interface{ status() int }); ok {
+		status = form.status()
 	}
 	if status == http.StatusBadRequest && p.Action != nil { // the user corrects the form
 		name, p.Data = r.view.name, &changeData{Action: p.Action.name, Fields: r.Form, Set: r.FormValue("set")}

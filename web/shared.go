@@ -121,6 +121,11 @@ func sharing(answer func(*request) (any, error)) func(*request) (any, error) {
 	return func(r *request) (any, error) {
 		form := maps.Clone(r.Form)
 		form.Del("done")
+		for name, values := range r.URL.Query() {
+			if values[0] == "" { // r.Form leaves it out, but a page can refuse it
+				form[name] = values
+			}
+		}
 		q := question{address: r.URL.EscapedPath() + "?" + form.Encode(), payloads: r.User.Payloads}
 		return r.shared.get(r.Context(), q, func() (any, error) { return answer(r) })
 	}

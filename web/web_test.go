@@ -79,7 +79,7 @@ func TestWrongInputIsNotLogged(t *testing.T) {
 			"errors?receiver=cmr", "limits?receiver=cmr", "pause?receiver=cmr", "pause?lane=default&receiver=crm.notify",
 			"limit?receiver=crm.notify&burst=3", "limit?receiver=crm.notify&concurrency=99999999999",
 			"prune?batch_size=99999999999", "replay?receiver=cmr", "dismiss?kind=late", "retry", "delete_incoming",
-			"sizing/crm?backlog=1000000&workers=1&run=3600",
+			"sizing/crm?backlog=1000000&workers=1&run=1h",
 		} {
 			if got := b.get("ada", "api/"+path); got.status != 400 {
 				b.t.Errorf("%s: status %d: %.200s", path, got.status, got.body)

@@ -32,12 +32,16 @@
       return;
     }
     for (const part of document.querySelectorAll("[data-result]")) {
-      part.replaceChildren(...page.getElementById(part.id).childNodes);
+      part.replaceChildren(...page.getElementById(part.id)?.childNodes ?? []);
+    }
+    for (const input of document.querySelectorAll("#scenario [type=text]")) {
+      input.ariaInvalid = page.getElementById(input.id)?.ariaInvalid ?? null;
+      if (input.ariaInvalid) input.closest("details")?.setAttribute("open", "");
     }
     // The server has read what was typed, such as 1h30m. A slider that is being dragged keeps its scale.
     for (const slider of again ? [] : document.querySelectorAll("#scenario [type=range]")) {
-      if (slider === changed) continue;
       const next = page.getElementById(slider.id);
+      if (slider === changed || !next) continue;
       for (const name of ["min", "max", "step", "value"]) slider[name] = next.getAttribute(name);
     }
     history.replaceState(null, "", query);
