@@ -122,7 +122,7 @@ func lane(r *request) (any, error) {
 		lane.Form.SinceMistake = strings.TrimPrefix(badSince.Error(), "since="+lane.Form.Since+": ")
 	}
 	if badSince != nil || lane.Form.check() != nil {
-		lane.Form.Refusal = "Correct the marked input to get an answer."
+		lane.Form.Refusal = "Correct the marked input below to get an answer."
 	}
 	return lane, nil
 }

@@ -31,7 +31,9 @@
       document.getElementById("answer").replaceChildren(reason);
       return;
     }
-    for (const part of document.querySelectorAll("[data-result]")) {
+    // Half a value is often refused. The old figures then stay, dimmed, so that the form doesn't jump while you type.
+    const refused = page.querySelector("#answer .reason");
+    for (const part of document.querySelectorAll(refused ? "#answer, .mistake" : "[data-result]")) {
       part.replaceChildren(...page.getElementById(part.id)?.childNodes ?? []);
     }
     for (const input of document.querySelectorAll("#scenario [type=text]")) {
