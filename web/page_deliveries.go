@@ -105,7 +105,9 @@ func (r *request) list(search string) (any, error) {
 	filter.Before = beforeParam.of(r)
 	filter.Limit = pageSize
 	page.deliveriesData.Deliveries, page.Next, err = ops.List(r.Context(), r.Store, filter)
-	if err == nil && page.Next == 0 && page.Note == "" && (q.Error == "" || r.User.Payloads || q.Since.IsZero()) {
+	if q.Error != "" && !r.User.Payloads {
+		page.Note = "searched only the parts of errors that you may see, and not a receiver's own words"
+	} else if err == nil && page.Next == 0 && page.Note == "" {
 		page.Note, err = selection.BeyondList(r.Context(), r.Config.Store, filter)
 	}
 	if err == nil && r.User.Payloads && (payloadParam.of(r) || !r.api) { // as for one delivery, scripts must ask
