@@ -234,23 +234,55 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 	// A producer's own id is a better match than a part of a name.
 	isWhole := func(name pages.Name) bool { return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain) }
 	if !slices.ContainsFunc(names, isWhole) && q.own == (port.OwnIDs{}) {
-		for i, own := range []port.OwnIDs{{DedupeKey: q.plain}, {CorrelationID: q.plain}, {MessageID: q.plain}} {
-			if own.MessageID != "" && r.api && slices.ContainsFunc(names, isWhole) {
-				break // a script can't choose, and its search must keep working if a message has the same id
-			}
-			found, err := selection.ByOwnIDs(r.Context(), r.Store, own, &store.Filter{Since: q.Since})
-			if page.Note = found.Note; found.Events != nil || found.Incoming != nil {
-				names = slices.DeleteFunc(names, func(name pages.Name) bool { return !isWhole(name) })
-				names = append(names, pages.Name{Kind: []pages.NameKind{"dedupe key", "correlation id", "message id"}[i], Value: q.plain})
-			} else if statusOf(err) == http.StatusServiceUnavailable {
-				return nil, err
-			}
+		own, err := r.ownMeanings(q, page)
+		if err != nil {
+			return nil, err
+		}
+		if len(own) > 0 { // none of the others is whole
+			names = own
 		}
 	}
 	for _, name := range names {
 		page.Choices = append(page.Choices, choice{Name: name, Query: q.with(searchNameOf[name.Kind], name.Value)})
 	}
 	return r.choose(q.plain, page)
+}
+
+// ownMeanings returns which of a producer's own ids a plain word is. Only a dedupe key has an index, so a single search
+// looks for them all, and the newest matches say which it has found.
+func (r *request) ownMeanings(q query, page *deliveriesPage) (names []pages.Name, err error) {
+	ctx, st, word := r.Context(), r.unconcealed, q.plain
+	add := func(kind pages.NameKind) { names = append(names, pages.Name{Kind: kind, Value: word}) }
+	keyed, err := selection.ByOwnIDs(ctx, st, port.OwnIDs{DedupeKey: word}, &store.Filter{})
+	if statusOf(err) == http.StatusServiceUnavailable {
+		return nil, err
+	} else if keyed.Events != nil || keyed.Incoming != nil {
+		add("dedupe key")
+	}
+	either := port.OwnIDs{DedupeKey: word, CorrelationID: word, MessageID: word, Either: true}
+	found, err := selection.ByOwnIDs(ctx, st, either, &store.Filter{Since: q.Since})
+	if page.Note = found.Note; statusOf(err) == http.StatusServiceUnavailable {
+		return nil, err
+	}
+	isCorrelation, isMessage := len(found.Incoming) > len(keyed.Incoming), false
+	if found.Events != nil {
+		events, err := st.Events(ctx, store.EventFilter{IDs: found.Events[:min(len(found.Events), 100)], NoPayload: true})
+		if err != nil {
+			return nil, err
+		}
+		for _, event := range events {
+			isCorrelation = isCorrelation || event.CorrelationID == word
+			isMessage = isMessage || event.Headers[stored.MessageIDHeader] == word || event.Headers[stored.InboxMessageIDHeader] == word ||
+				(event.CorrelationID != word && !slices.Contains(keyed.Events, event.ID))
+		}
+	}
+	if isCorrelation {
+		add("correlation id")
+	}
+	if isMessage && !(r.api && names != nil) { // a script can't choose, and must keep working if a message has the same id
+		add("message id")
+	}
+	return names, nil
 }
 
 // choose leads to the only meaning of a word, or else offers them all.

@@ -25,6 +25,7 @@ func BenchmarkPages(b *testing.B) {
 			for _, page := range []string{
 				"", "deliveries", "delivery/1", "receivers", "schedules", "subscriptions",
 				"errors", "batches", "incoming", "limits", "sizing", "sizing/default",
+				"deliveries?q=correlation_id:req-7", "deliveries?q=unknown",
 				"receiver?name=r1", "receiver?name=r1&range=day", "receiver?name=r1&range=week", "receiver?name=r0&range=week",
 			} {
 				b.Run(page, func(b *testing.B) {
@@ -71,7 +72,7 @@ func fillForPages(db *stores.Database) {
 	})
 	insert := func(table, rest string) { db.Exec("INSERT INTO " + db.Prefix + table + rest) }
 	uid := stores.Pick(db, map[string]string{"postgres": "gen_random_uuid()", "sqlite": "i", "mysql": "uuid()"})
-	insert("event", " (uid, name, version, payload, correlation_id, recorded_at) SELECT "+uid+", 'paid', 1, '{}', '', "+
+	insert("event", " (uid, name, version, payload, correlation_id, recorded_at) SELECT "+uid+", 'paid', 1, '{}', concat('req-', i), "+
 		at("604000000")+numbers(6)+"WHERE i <= 200000")
 	insert("delivery", " (event_id, receiver, target, max_attempts, available_at, due_at"+digest[0]+
 		") SELECT id, concat('r', id % 20), '', 20, "+at("604000000")+", "+at("604000000")+digest[1]+" FROM "+db.Prefix+"event")

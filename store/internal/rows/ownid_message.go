@@ -41,15 +41,15 @@ var version5 = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-5[0-9a-f]{3}-[0-9a-f
 
 // findGeneratedID returns the event of the message to which the Outbox has given an id, or 0. Such an id is a hash of the
 // event's UID and isn't stored, so this calculates it for each searched message.
-func (t OwnIDTables) findGeneratedID(ctx context.Context, db sqldb.DB, id string, since *Where) (event int64, err error) {
+func (q ownIDQueries) findGeneratedID(ctx context.Context, db sqldb.DB, id string, since *Where) (event int64, err error) {
 	if !version5.MatchString(id) {
 		return 0, nil
 	}
 	where := &Where{Args: slices.Clone(since.Args)}
-	lacksID := ownIDQueries{t, `name = ` + where.Param(stored.RabbitMQOutbox) + ` AND NOT ` + t.inHeaders(where, messageIDField)}
+	q.matches = `name = ` + where.Param(stored.RabbitMQOutbox) + ` AND NOT ` + q.inHeaders(where, messageIDField)
 	text := `
-SELECT id, (SELECT CAST(uid AS ` + cmp.Or(t.TextType, `text`) + `) FROM ` + t.Prefix + `event AS e WHERE e.id = searched.id)
-  FROM (` + lacksID.byCorrelation(since) + `) AS searched WHERE kind = 'event'`
+SELECT id, (SELECT CAST(uid AS ` + cmp.Or(q.TextType, `text`) + `) FROM ` + q.Prefix + `event AS e WHERE e.id = searched.id)
+  FROM (` + q.byCorrelation(since) + `) AS searched WHERE kind = 'event'`
 	message := waybill.Delivery{Event: &waybill.Event{}, Receiver: stored.RabbitMQOutbox}
 	each := func(r scan.Row) error {
 		err := r.Scan(&message.Event.ID, &message.Event.UID)
