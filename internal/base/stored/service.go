@@ -47,3 +47,6 @@ func IsPerService(event string) bool {
 
 // UnplannedNote follows the lane in the notification for a placeholder that a relay wouldn't look for by itself.
 const UnplannedNote = " unplanned"
+
+// LoneNote ends a notification whose sender is far from its limit, and so won't leave out the next ones.
+const LoneNote = " lone"

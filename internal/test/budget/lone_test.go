@@ -1,0 +1,106 @@
+package budget_test
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/store/postgres"
+)
+
+type claimCounter struct {
+	store.Store
+	claims *atomic.Int64
+}
+
+func (c claimCounter) Claim(ctx context.Context, request store.ClaimRequest) ([]store.Claimed, error) {
+	c.claims.Add(1)
+	return c.Store.Claim(ctx, request)
+}
+
+// An API fires an event now and then, and finally a burst of which most send no notification.
+func TestBudgetOfALoneEvent(t *testing.T) {
+	type order struct{ At time.Time }
+	keyed := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(order) string { return "acme" })}
+	for name, c := range map[string]struct {
+		processes  int
+		flow       *waybill.Flow
+		undeclared bool // in the API
+		claims     float64
+	}{
+		"one process":     {processes: 1, claims: 1.5},
+		"eight processes": {processes: 8, claims: 12},
+		"ordered":         {processes: 3, flow: keyed, claims: 15},
+		"undeclared":      {processes: 3, undeclared: true, claims: 5},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			url := services.Migrated(t)
+			var claims, ran, longestWait atomic.Int64
+			open := func(declares bool) (*postgres.Store, func(func(pgx.Tx) error) error) {
+				reg, pool := waybill.NewRegistry("shop"), services.Pool(t, url)
+				waybill.Declare[order](reg, "order")
+				if declares {
+					waybill.On(reg, "job", func(_ context.Context, o order) error {
+						longestWait.Store(max(longestWait.Load(), int64(time.Since(o.At))))
+						ran.Add(1)
+						return nil
+					}, waybill.Options{Flow: c.flow})
+				}
+				st, err := postgres.Open(t.Context(), pool, reg)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return st, func(f func(pgx.Tx) error) error { return pgx.BeginFunc(t.Context(), pool, f) }
+			}
+			var running sync.WaitGroup
+			ctx, stop := context.WithCancel(t.Context())
+			defer running.Wait()
+			defer stop()
+			for range c.processes {
+				st, _ := open(true)
+				running.Go(func() {
+					options := bridge.Options{Slots: 10, Logger: slog.New(slog.DiscardHandler)}
+					if err := bridge.Run(ctx, claimCounter{st, &claims}, local.New(), options); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			time.Sleep(3 * time.Second)
+			api, inTx := open(!c.undeclared)
+			fire := func(events int, gap time.Duration) {
+				claims.Store(0)
+				longestWait.Store(0)
+				ran.Store(0)
+				for range events {
+					if err := inTx(func(tx pgx.Tx) error { _, err := api.Fire(ctx, tx, order{time.Now()}); return err }); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(gap)
+				}
+				time.Sleep(200 * time.Millisecond)
+				wait := time.Duration(longestWait.Load())
+				t.Logf("%.1f claims for each of %d events, which waited up to %s", float64(claims.Load())/float64(events), events, wait)
+				if ran.Load() != int64(events) || wait > 150*time.Millisecond {
+					t.Errorf("%d of %d events have run", ran.Load(), events)
+				}
+			}
+			fire(1, time.Second)
+			const events = 8
+			if fire(events, 730*time.Millisecond); float64(claims.Load()) > events*c.claims {
+				t.Errorf("the budget is %v claims", c.claims)
+			}
+			fire(20, time.Millisecond)
+		})
+	}
+}
