@@ -83,7 +83,9 @@ func printIncoming(out io.Writer, rows []ops.IncomingRow, now time.Time) {
 		if !row.DueAt.IsZero() {
 			due = phrase.Clock(row.DueAt, now)
 		}
-		if row.RetryAt.After(now) {
+		if row.RetryAt.Year() == 9999 { // its due time can't be read
+			next = "never"
+		} else if row.RetryAt.After(now) {
 			next = phrase.Clock(row.RetryAt, now)
 		}
 		table.add(row.ID, phrase.Brief(row.Name), phrase.Clock(row.InsertedAt, now), due, next, phrase.Brief(row.Error))

@@ -59,6 +59,7 @@ func TestRetryLeavesOutWhatAFailureEventHasHandled(t *testing.T) {
 		if got := b.succeeds("show", "1").out; strings.Contains(got, "bridge retry") {
 			t.Errorf("show advises a retry: %s", got)
 		}
+		b.reports("This problem ends when their failure events have been delivered", "status")
 		const withoutEvent = `UPDATE waybill_history SET failure_event = NULL, failure_unreceived = false WHERE delivery_id = 2`
 		if _, err := b.openSQLite(b.registry()).DB().ExecContext(t.Context(), withoutEvent); err != nil {
 			t.Fatal(err)

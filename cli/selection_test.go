@@ -48,8 +48,24 @@ func TestCancelPrintsItsExactUndo(t *testing.T) {
 		if got := b.line("list --status cancelled"); strings.Count(got, "cancelled at") != 3 {
 			t.Errorf("the other cancels should have left 3:\n%s", got)
 		}
-		b.lineSays(undo, "retried: 0")
-		b.fails(1, []string{"nothing to undo"}, "retry", "--undo", "19990101T000000.000000Z")
+		b.fails(1, []string{"nothing to undo"}, strings.Fields(undo)[1:]...)
+	})
+}
+
+func TestUndoLeavesOutWhatHasRunSince(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers:\n- {key: ship, event: '*', max_attempts: 1, exec: ['false']}\n")
+		b.backend = "local:"
+		b.line("fire a --payload {}")
+		b.line("fire a --payload {}")
+		_, undo, _ := strings.Cut(b.line("cancel --all"), "to undo this: ")
+		time.Sleep(time.Second)
+		b.line("retry --status cancelled 1")
+		b.line("relay --once")
+		b.line("cancel --status failed 1")
+		b.lineSays(undo, "retried: 1")
+		b.lineSays("show 1", "cancelled at")
 	})
 }
 
@@ -131,6 +147,7 @@ func TestSearchesSayWhatTheyLeaveOut(t *testing.T) {
 		b.lineSays("list --status failed --since 1h", "failed at")
 		b.lineSays("retry --dry-run --since 1h", "would be retried: 1")
 		b.lineSays("list --status retrying --since 1h", "1 delivery was due before that time and is still retrying")
+		b.lineSays("list --error declined", "but not what destinations have answered")
 		time.Sleep(3 * time.Hour)
 		_, flag, _ := strings.Cut(b.line("errors --receiver a"), "to see it, use ")
 		b.lineSays("errors --receiver a "+flag, "exit")

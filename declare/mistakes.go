@@ -65,7 +65,7 @@ func (s *section) warnOfArguments(command []string) {
 }
 
 // otherPattern matches lists, regular expressions and the wildcards of brokers and of SQL.
-var otherPattern = regexp.MustCompile(`[,|?^%]|(^|[./])[#>+]($|[./])|\\\.|\[.+\]`)
+var otherPattern = regexp.MustCompile(`[,;|?^%]|\.\w+ +\w+\.\w|(^|[./])[#>+]($|[./])|\\\.|\[.+\]`)
 
 // checkEventPattern accepts any name that is quoted inside a list.
 func (s *section) checkEventPattern(event string) {

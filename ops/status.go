@@ -55,6 +55,7 @@ type Problem struct {
 	Deliveries int64     `json:"deliveries"`            // how many wait or failed because of it
 	RetryNow   bool      `json:"-"`                     // Fix ends the wait of pending deliveries
 	Down       bool      `json:"-"`                     // nothing succeeds, so a pause would hold up no working deliveries
+	HasFired   bool      `json:"-"`                     // some of the receiver's failures have fired a failure event
 	Delivery   int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
 	Target     string    `json:"target,omitempty"`      // the key that is paused
 	Event      string    `json:"event,omitempty"`       // the name that no receiver matches
@@ -167,7 +168,7 @@ func problemOf(state *read.State, found problem.Finding) Problem {
 		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since,
 		Text: text, Fix: fix,
 		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
-		Event: found.Event, Down: found.Down, Batch: found.Batch, Unavailable: found.Unavailable,
+		Event: found.Event, Down: found.Down, Batch: found.Batch, Unavailable: found.Unavailable, HasFired: found.HasFired,
 	}
 }
 

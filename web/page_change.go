@@ -148,7 +148,8 @@ func (r *request) change() (any, error) {
 
 // changeOf returns the answer for an action on a key or a schedule.
 func changeOf(effect ops.Effect, err error) (changeData, error) {
-	c := changeData{Text: strings.Join(append([]string{effect.Text}, effect.Warnings...), "; ")}
+	text := strings.Replace(effect.Text, "add --replace", "choose to replace it", 1)
+	c := changeData{Text: strings.Join(append([]string{text}, effect.Warnings...), "; ")}
 	if effect.Changed {
 		c.Count = 1
 	}

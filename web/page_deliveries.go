@@ -109,6 +109,9 @@ func (r *request) list(search string) (any, error) {
 		page.Note = "searched only the parts of errors that you may see, and not a receiver's own words"
 	} else if err == nil && page.Next == 0 && page.Note == "" {
 		page.Note, err = selection.BeyondList(r.Context(), r.Config.Store, filter)
+		if q.Error != "" && len(page.Rows()) == 0 {
+			page.Note = strings.TrimSuffix(selection.BeyondError+"; "+page.Note, "; ")
+		}
 	}
 	if err == nil && r.User.Payloads && (payloadParam.of(r) || !r.api) { // as for one delivery, scripts must ask
 		err = figures.TableOf(r.Store).AddPayloadStarts(r.Context(), page.Rows())

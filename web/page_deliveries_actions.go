@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -57,7 +58,7 @@ func (r *request) filter(ctx context.Context) (st store.Store, q query, err erro
 	q.IDs, q.Limit = idParam.allOf(r), limitParam.of(r)
 	switch {
 	case err != nil:
-	case q.search != nil || q.id > 0:
+	case q.search != nil || q.id > 0 || (r.FormValue("back") == "deliveries" && r.search() == "" && q.IDs == nil):
 		err = refuse("select some deliveries, or search with a filter such as status:failed")
 	case r.Form.Has("cause"):
 		q.Status = cmp.Or(q.Status, waybill.Failed)
@@ -68,7 +69,7 @@ func (r *request) filter(ctx context.Context) (st store.Store, q query, err erro
 	case q.State == "" && slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
 		err = refuse("first, last and example need cause")
 	case r.Form.Has("undo"):
-		err = selection.ByUndo(ctx, r.Config.Store, undoParam.of(r), &q.Filter)
+		q.found.Note, err = selection.ByUndo(ctx, r.Config.Store, undoParam.of(r), &q.Filter)
 	case r.Method == http.MethodPost && !dryRunParam.of(r) && setParam.of(r) == nil && !allParam.of(r) && !lostParam.of(r) &&
 		(q.Status != "" || q.State != "") && selection.IsWide(q.Filter, q.own):
 		err = refuse("this selects every %s delivery: narrow the selection, add all=true, or pass the set of a dry run",
@@ -113,7 +114,7 @@ func retry(ctx context.Context, r *request, a ops.Action) (c changeData, err err
 	}
 	selection.ForRetry(&filter.Filter, &a)
 	a.Lost = lostParam.of(r)
-	isNamed := r.Form.Has("id") || r.Form.Has("undo") || filter.Events != nil
+	isNamed := r.Form.Has("id") || r.Form.Has("undo") || selection.NamesEvents(filter.Filter, filter.own)
 	a.Unhandled = !isNamed && !handledParam.of(r) && !a.Lost
 	var warning string
 	if !a.Lost {
@@ -199,7 +200,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 		text += fmt.Sprintf("; %d running, which %s", busy, tense(a, "go on", "would go on"))
 	}
 	if busy > 0 {
-		text += "; " + phrase.StillRunning(a.Running)
+		text += "; " + command.In(r.installation.Namespace, phrase.StillRunning(a.Running, command.RetryLost(filter.Receiver)))
 	}
 	if filter.own.DedupeKey != "" && n > 0 {
 		text += "; " + phrase.KeyStaysInUse

@@ -47,8 +47,9 @@ func (f facts) holdForUpgrade(ctx context.Context, st store.Store, request store
 		if age, err = unexplainedAge(ctx, st, f.all.request().Keep); age > 0 {
 			plan.isHolding = true
 			plan.Held = fmt.Errorf("events from before the upgrade are up to %d days old, which is longer than any recorded time, "+
-				"so none of them are deleted: to keep them, run `bridge retention SERVICE TIME` with a time that covers them; "+
-				"to delete them, run `bridge prune --older-than %s` without --service or --receivers", age/(24*time.Hour), span(f.all.longest()))
+				"so none of them are deleted: to keep them, run `bridge --namespace %s retention SERVICE TIME` with a time that covers them; "+
+				"to delete them, run `bridge --namespace %[2]s prune --older-than %s` without --service or --receivers",
+				age/(24*time.Hour), st.Info().Namespace, span(f.all.longest()))
 		}
 	}
 	if plan.isHolding {

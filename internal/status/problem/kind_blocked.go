@@ -62,7 +62,8 @@ func blocked(s *read.State) (found []Finding) {
 				words.Count(others, "other key is", "other keys are"),
 				r.Nouns().Count(r.Waits.Blocked, "delivery is waiting", "deliveries are waiting"))
 		}
-		if blocking := r.Keys(flow.Failed); blocking <= 1 || blocking < r.Failed { // the receiver would select other failures too
+		// A retry by receiver would select other failures too, or leave out those that have fired an event.
+		if blocking := r.Keys(flow.Failed); blocking <= 1 || blocking < r.Failed || failures.In(s).handled[r.Key].Fired > 0 {
 			block.Delivery = key.Delivery
 		}
 		found = append(found, about(r, block))

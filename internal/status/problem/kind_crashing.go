@@ -105,7 +105,7 @@ func crashRemedy(s *read.State, suspects []*read.Suspect) Remedy {
 	if d, found := mostLost(suspects); found && d.ID == first.Deliveries[0].ID && first.Finished > 0 {
 		name, action, line = fmt.Sprint("delivery ", d.ID), "cancel it", command.Cancel(d.ID)+" --running"
 		if d.Status == waybill.Running && s.IsLost(d.ClaimedBy) { // its worker will never notice the cancel
-			line = command.All(line, retryLost(d.Receiver))
+			line = command.All(line, command.RetryLost(d.Receiver))
 		}
 	}
 	const advice = "A rollback or more memory may help. %sIf the logs point to %s, %s so that other work can go on:"

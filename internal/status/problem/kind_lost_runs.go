@@ -27,7 +27,7 @@ var lostRunsKind = definition{
 	},
 	Remedy: forReceiver("A worker that has only lost its connection may still be running them. "+
 		"If you are sure that it is gone, release them now:",
-		retryLost),
+		command.RetryLost),
 	Buttons: lostButtons,
 }
 
@@ -88,9 +88,6 @@ func lostRuns(s *read.State, open []*read.Receiver) (found []Finding) {
 	}
 	return found
 }
-
-// retryLost frees the runs of a receiver that killed workers still hold.
-func retryLost(receiver string) string { return "bridge retry --lost" + command.ReceiverFlag(receiver) }
 
 func lostButtons(f Finding) []Button {
 	form := f.form()

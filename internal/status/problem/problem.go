@@ -86,6 +86,7 @@ type Finding struct {
 	Event      string // the name that no receiver matches
 	RetryNow   bool   // the command ends the wait of pending deliveries
 
+	HasFired    bool // some of the receiver's failures have fired a failure event
 	Unavailable bool // the deliveries continue by themselves when their destination is back
 
 	Explains []string // the receivers whose work waits because of it

@@ -35,6 +35,11 @@ func IsWide(filter store.Filter, own port.OwnIDs) bool {
 	return filter.Receiver == "" && filter.Event == "" && filter.TaskType == ""
 }
 
+// NamesEvents reports whether a selection is about single events. A correlation id isn't, because it can cover a whole import.
+func NamesEvents(filter store.Filter, own port.OwnIDs) bool {
+	return own.DedupeKey != "" || own.MessageID != "" || (filter.Events != nil && own.CorrelationID == "")
+}
+
 // ForRetry completes the arguments of ops.Retry. An operator who selects the scheduled deliveries wants them to run
 // before their time.
 func ForRetry(filter *store.Filter, action *ops.Action) {

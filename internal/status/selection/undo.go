@@ -1,8 +1,10 @@
 package selection
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -51,44 +54,63 @@ func IsCancelID(id string) bool {
 	return err == nil
 }
 
-// ByUndo restricts a filter to the unfinished deliveries that a cancel has ended, except those that have been cancelled
-// again since.
-func ByUndo(ctx context.Context, st store.Store, id string, filter *store.Filter) error {
+// ByUndo restricts a filter to the unfinished deliveries that a cancel has ended, except those that something else has ended
+// since. If some of the runs that it has interrupted haven't returned yet, the note says so.
+func ByUndo(ctx context.Context, st store.Store, id string, filter *store.Filter) (note string, err error) {
 	began, err := time.Parse(cancelIDLayout, id)
 	if err != nil {
-		return input.Errorf("%.100q isn't the id of a cancel: use the one that the cancel has printed", id)
+		return "", input.Errorf("%.100q isn't the id of a cancel: use the one that the cancel has printed", id)
 	}
 	if filter.IDs != nil || filter.State != "" || (filter.Status != "" && filter.Status != waybill.Cancelled) {
-		return input.Errorf("an undo selects its own deliveries: leave out the ids and the status")
+		return "", input.Errorf("an undo selects its own deliveries: leave out the ids and the status")
 	}
+	cancelledAt, err := recordedBy(ctx, st, id, began)
+	if err != nil {
+		return "", err
+	}
+	var running []int64
+	all := store.Filter{IDs: slices.AppendSeq([]int64{}, maps.Keys(cancelledAt))}
+	err = read.EachDelivery(ctx, st, all, func(d store.Delivery) {
+		hasRunAgain := d.DueAt.After(cancelledAt[d.ID]) && !d.DueAt.After(d.SettledAt) // a retry sets the due time
+		if d.Status == waybill.Cancelled && !hasRunAgain {
+			filter.IDs = append(filter.IDs, d.ID)
+		} else if d.Status == waybill.Running {
+			running = append(running, d.ID)
+		}
+	})
+	if err == nil && running != nil {
+		running, err = st.Interrupted(ctx, running)
+	}
+	if len(running) > 0 {
+		note = words.Count(len(running), "run is", "runs are") + " still being interrupted: repeat the undo in a few seconds"
+	}
+	if filter.Status = waybill.Cancelled; err == nil && filter.IDs == nil {
+		err = input.NotFoundf("%s", cmp.Or(note, fmt.Sprintf("the cancel %s has left nothing to undo in the namespace %s", id, st.Info().Namespace)))
+	}
+	return note, err
+}
+
+// recordedBy returns when a cancel has selected each delivery that no later cancel has.
+func recordedBy(ctx context.Context, st store.Store, id string, began time.Time) (at map[int64]time.Time, err error) {
 	page := store.EventFilter{Name: read.ActionEvent, Limit: 100}
 	if page.After, err = read.IDBefore(ctx, st, began.Add(-time.Hour)); err != nil { // ids are only nearly in order
-		return err
+		return nil, err
 	}
-	cancelled := map[int64]bool{}
+	at = map[int64]time.Time{}
 	for {
 		records, err := st.Events(ctx, page)
-		if err != nil {
-			return err
-		}
 		for _, record := range records {
 			var did struct{ Cancelled []int64 }
 			_ = json.Unmarshal(record.Payload, &did) // a record without its payload lists nothing
 			for _, delivery := range did.Cancelled {
-				if delete(cancelled, delivery); record.CorrelationID == id {
-					cancelled[delivery] = true
+				if delete(at, delivery); record.CorrelationID == id {
+					at[delivery] = record.RecordedAt
 				}
 			}
 			page.After = record.ID
 		}
 		if len(records) < page.Limit {
-			break
+			return at, err
 		}
 	}
-	if len(cancelled) == 0 {
-		return input.NotFoundf("the cancel %s has left nothing to undo in the namespace %s: check both, "+
-			"or select the deliveries with --status cancelled and --since", id, st.Info().Namespace)
-	}
-	filter.IDs, filter.Status = slices.Sorted(maps.Keys(cancelled)), waybill.Cancelled
-	return nil
 }

@@ -27,8 +27,8 @@ func TestRunsThatHangAfterTheirWorkerGaveUp(t *testing.T) {
 		if slots := must(ops.Running(s.Context(), s.tool))(s); slots.Busy != 3 {
 			s.Errorf("%d slots are busy, want 3", slots.Busy)
 		}
-		s.wantProblem("slots_held", "hanging in 3 of the 3 slots of worker ", "bridge --namespace waybill processes")
-		s.wantProblem("slots_held", "(deliveries ", "bridge --namespace waybill processes")
+		s.wantProblem("slots_held", "hanging in 3 of the 3 slots of worker ", "bridge --namespace shop processes")
+		s.wantProblem("slots_held", "(deliveries ", "bridge --namespace shop processes")
 		open()
 		time.Sleep(11 * time.Second)
 		s.wantHealthy()

@@ -43,7 +43,7 @@ func TestScheduleOfAServiceThatIsDown(t *testing.T) {
 		s.startSchedule(s.receiver("report", "due"))()
 		s.wantHealthy()
 		s.advance(3 * time.Hour)
-		s.wantProblem("schedule_failing: the schedule tick was due at", "`bridge --namespace waybill schedules remove tick`")
+		s.wantProblem("schedule_failing: the schedule tick was due at", "`bridge --namespace shop schedules remove tick`")
 		if state := s.schedule().State; state != "failing" {
 			s.Errorf("state = %s, want failing", state)
 		}

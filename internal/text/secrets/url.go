@@ -8,7 +8,7 @@ import (
 var (
 	// urlInText matches a URL in quotes, which can contain spaces, or one without. The first form is how net/http reports
 	// a URL, which may lack its scheme.
-	urlInText = regexp.MustCompile(`\b(?:Get|Head|Post|Put|Patch|Delete|Options) "(?:[^"/\\]*[.:][^"/\\]*)?/(?:[^"\\]|\\.)*"|` +
+	urlInText = regexp.MustCompile(`\b(?:Get|Head|Post|Put|Patch|Delete|Options|parse) "(?:[^"/\\]*[.:][^"/\\]*)?/(?:[^"\\]|\\.)*"|` +
 		`"` + scheme + `(?:[^"\\]|\\.)*"|` + scheme + `[^\s"<>]*[^\s"<>\\.,:;')]`)
 	urlParts = regexp.MustCompile(`(?s)^(` + scheme + `)?(?:[^/?#]*@)?([^/?#\\]*)(.*)`) // the scheme, the host and the rest
 	host     = regexp.MustCompile(`^(?:(?:[-.\pL\d_]|\[hidden\])*|\[[\w:.%]+\])(?::\d*)?$`)

@@ -9,6 +9,7 @@ func TestHideURLs(t *testing.T) {
 		`Get "http://ann:***@h:80?key=a SECRET\"x": EOF`:        `Get "http://h:80/…": EOF`,
 		`Post "hooks.example/SECRET": unsupported scheme ""`:    `Post "hooks.example/…": unsupported scheme ""`,
 		`parse "http://ann:12/SECRET@h": invalid`:               `parse "http://[hidden]/…": invalid`,
+		`parse "127.0.0.1:80/hook/SECRET": first path segment`:  `parse "127.0.0.1:80/…": first path segment`,
 		`call https://SECRET@h/, then (amqp://a:S@CRET@[::1]).`: `call https://h/, then (amqp://[::1]).`,
 		`GET https://h/bot1:SECRET/it's#SECRET: 404`:            `GET https://h/…: 404`,
 		`{"url":"https:\/\/h\/SECRET"}`:                         `{"url":"https:\/\/h/…"}`,

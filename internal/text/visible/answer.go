@@ -38,8 +38,9 @@ func Answer(text string) string {
 // AnswerRemark returns a text such as " (answer kqzt)", which stands for an answer in an error, or "" if it is empty.
 // Without it, all failures with one status or exit code would look like the same error.
 //
-// The letters are a checksum of the answer's words. It leaves out the payload's words and any with a digit, so that
+// The letters are a checksum of the answer's words. It leaves out the payload's values and any with a digit, so that
 // deliveries that fail for the same reason get the same letters, and nobody can use them to test a guess about a payload.
+// The payload's keys count, because "email is invalid" and "phone is invalid" are different reasons.
 func AnswerRemark(answer string, payload []byte) string {
 	if answer == "" {
 		return ""
@@ -48,7 +49,7 @@ func AnswerRemark(answer string, payload []byte) string {
 	for _, word := range wordsOf(answer) {
 		own[word] = !strings.ContainsFunc(word, unicode.IsDigit)
 	}
-	for _, word := range wordsOf(string(payload)) {
+	for _, word := range wordsOf(jsonKey.ReplaceAllString(string(payload), "")) {
 		delete(own, word)
 	}
 	var words []string
@@ -62,6 +63,8 @@ func AnswerRemark(answer string, payload []byte) string {
 	sum := crc32.ChecksumIEEE([]byte(strings.Join(words, " ")))
 	return " (answer " + string([]byte{letters[sum&15], letters[sum>>4&15], letters[sum>>8&15], letters[sum>>12&15]}) + ")"
 }
+
+var jsonKey = regexp.MustCompile(`[{,]\s*"\w+"\s*:`)
 
 // word keeps the groups of a UUID together, because some of them have no digit.
 var word = regexp.MustCompile(`[\pL\d]+(?:-[\pL\d]+)*`)

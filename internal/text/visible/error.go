@@ -26,7 +26,7 @@ const (
 // phrases are parts of errors between colons. A placeholder in one must never match a value from a payload.
 var phrases = `(?:` + strings.Join([]string{
 	// Workers and relays.
-	`not run`, `panic`, `runtime error`, `cancelled by the receiver`, `delivery \d+`, `event \d+`,
+	`not run`, `panic`, `runtime error`, `cancelled by the receiver`,
 	`(?:deferred for|snoozed for|retry after) ` + duration, stored.Expired + duration + ` after it became due`,
 	stored.StoppedError, `its worker died during its last run`, `the receiver's timeout is over`, `the worker is stopping`,
 	`the lease is over: declare a longer lease or timeout`, `an operator has cancelled the delivery`,
@@ -47,7 +47,7 @@ var phrases = `(?:` + strings.Join([]string{
 	`the (?:receiver|handler) ended its goroutine with runtime\.Goexit: return an error instead`,
 
 	// Planning and decoding.
-	`fire [\w.-]+`, `targets of receiver [^\s:]+`, `find the event's key`, `[\w.-]+ was not fired`,
+	`targets of receiver [^\s:]+`, `find the event's key`, `[\w.-]+ was not fired`,
 	`decode the payload of \S+ as [^:]+(?:: field [\w.*\[\]]+)?`,
 	`json: cannot unmarshal \w+ into Go (?:value|struct field [\w.]+) of type \S+`,
 	`upgrade the payload of \S+ from version \d+ to \d+`,

@@ -19,7 +19,7 @@ func TestError(t *testing.T) {
 		`{order: 404}`,
 		`{said "deferred for 1s: connection refused"}`,
 		`{busy with Ann}: deferred for 1h0m0s`,
-		`delivery 7: {busy}: deferred for 1s`,
+		`{event 4242: sold out}: deferred for 1s`,
 		`{Ann is unknown} (the receiver's timeout is over) [type *pgconn.PgError]`,
 		`{ERROR: Ann exists} (SQLSTATE 23505) [type *pgconn.PgError] (in a call with 4 events, which will be split)`,
 		`{notify Ann}: Post "https://h.example/…": dial tcp 10.0.0.1:443: connect: connection refused [type *url.Error]`,
@@ -68,6 +68,10 @@ func TestAnswerRemarkDependsOnlyOnTheCause(t *testing.T) {
 	first := remark("invalid", "ann@a.example", "1f0c-abcd")
 	if same := remark("invalid", "bob.b@b.example", "77ab-feed"); same != first {
 		t.Errorf("one cause has the remarks %q and %q", first, same)
+	}
+	payload := []byte(`{"email": "ann", "phone": "none"}`)
+	if AnswerRemark("email is invalid", payload) == AnswerRemark("phone is invalid", payload) {
+		t.Error("two fields have the same remark")
 	}
 	if remark("taken", "ann@a.example", "1f0c-abcd") == first {
 		t.Errorf("two causes have the remark %q", first)
