@@ -71,6 +71,8 @@ func TestWarnings(t *testing.T) {
 		shared("true"):                                                               "only a name",
 		shared("crm/eu"):                                                             "",
 		shared("'365'"):                                                              "",
+		"event: order.placed order.paid, exec: [echo]":                               "write one name",
+		"event: a;b, exec: [echo]":                                                   "write one name",
 		"event: 'a, b', exec: [echo]":                                                "write one name",
 		"event: 'order.#', exec: [echo]":                                             "as in order.*",
 		"event: x, exec: [echo]}\nevents: {x: {keep: 6m}":                            "180d",

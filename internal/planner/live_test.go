@@ -58,7 +58,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 		},
 		"a slow queue is no lack of slots": {
 			lane: steady(100*ms, 4500*ms, 100*ms), verdict: LongEnough,
-			want:  []string{"You have enough slots to keep up with 10", "200/s (slots ÷ run time)"},
+			want:  []string{"You have enough slots to keep up with 10", "200/s (usable slots ÷ run time)"},
 			lacks: []string{"never clear", "1.1s", "--no-window"},
 		},
 		"a measured wait beats the calculated one": {

@@ -195,7 +195,7 @@ func TestTheStatusAdvisesNoRetryOfFailuresThatAreDealtWith(t *testing.T) {
 		s.deliver(s.openFailing(0, ""), "bad.order")
 		s.deliver(s.openFailing(0, "crm.failed"), "bad.order", "bad.order")
 		s.wantFailed("1 delivery to crm failed for good")
-		s.wantFailed("by their ids")
+		s.wantFailed("so a retry leaves those out")
 	})
 }
 

@@ -94,7 +94,7 @@ func TestANewerVersionWithoutAKeyStopsAllKeysForLessThanAnHour(t *testing.T) {
 
 		b.db.Advance(2 * time.Minute)
 		b.keepPlanning(older)
-		skip := fmt.Sprint("bridge --namespace waybill cancel delivery ", b.placeholders()[0].ID)
+		skip := fmt.Sprint("bridge --namespace shop cancel delivery ", b.placeholders()[0].ID)
 		if got := b.problems("unplanned"); len(got) != 1 || !strings.Contains(got[0], skip) {
 			b.Errorf("problems = %q, want one with %q", got, skip)
 		}

@@ -430,12 +430,14 @@ func (s *shop) resume(ctx context.Context) error {
 	return errOf(ops.Resume(ctx, s.store, "mail", "", byAnn))
 }
 
+var replacing = ops.Action{By: "ann", Reason: "test", Replace: true}
+
 func (s *shop) pauseKey(ctx context.Context) error {
-	return errOf(ops.PauseKey(ctx, s.store, "crm", "acme", time.Hour, byAnn))
+	return errOf(ops.PauseKey(ctx, s.store, "crm", "acme", time.Hour, replacing))
 }
 
 func (s *shop) pauseSchedule(ctx context.Context) error {
-	return errOf(ops.PauseSchedule(ctx, s.store, "report", time.Hour, byAnn))
+	return errOf(ops.PauseSchedule(ctx, s.store, "report", time.Hour, replacing))
 }
 
 // pretendToRun leaves the heartbeats of a relay behind, which would otherwise change the store during the test.
