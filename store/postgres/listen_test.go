@@ -306,7 +306,7 @@ func TestFireNotifiesWithItsCommit(t *testing.T) {
 			want []string
 		}{
 			{"a rollback", func(tx callersTx) error { return tx.rollback() }, nil},
-			{"a commit", func(tx callersTx) error { return tx.commit() }, []string{"default", "mail"}},
+			{"a commit", func(tx callersTx) error { return tx.commit() }, []string{"default lone", "mail lone"}},
 		} {
 			tx := begin()
 			for range 2 {
