@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -252,7 +253,7 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 }
 
 // ownMeanings returns which of a producer's own ids a plain word is. Only a dedupe key has an index, so a single search
-// looks for them all, and the newest matches say which it has found.
+// looks for them all, and the matches say which it has found.
 func (r *request) ownMeanings(q query, page *deliveriesPage) (names []pages.Name, err error) {
 	ctx, st, word := r.Context(), r.unconcealed, q.plain
 	add := func(kind pages.NameKind) { names = append(names, pages.Name{Kind: kind, Value: word}) }
@@ -268,8 +269,8 @@ func (r *request) ownMeanings(q query, page *deliveriesPage) (names []pages.Name
 		return nil, err
 	}
 	isCorrelation, isMessage := len(found.Incoming) > len(keyed.Incoming), false
-	if found.Events != nil {
-		events, err := st.Events(ctx, store.EventFilter{IDs: found.Events[:min(len(found.Events), 100)], NoPayload: true})
+	for ids := range slices.Chunk(found.Events, read.PageSize) {
+		events, err := st.Events(ctx, store.EventFilter{IDs: ids, NoPayload: true, Limit: -1})
 		if err != nil {
 			return nil, err
 		}

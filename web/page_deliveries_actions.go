@@ -200,7 +200,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 		text += fmt.Sprintf("; %d running, which %s", busy, tense(a, "go on", "would go on"))
 	}
 	if busy > 0 {
-		text += "; " + command.In(r.installation.Namespace, phrase.StillRunning(a.Running, command.RetryLost(filter.Receiver)))
+		text += "; " + command.In(r.installation.Namespace, phrase.StillRunning(a.Running))
 	}
 	if filter.own.DedupeKey != "" && n > 0 {
 		text += "; " + phrase.KeyStaysInUse

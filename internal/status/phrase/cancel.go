@@ -1,12 +1,12 @@
 package phrase
 
 // StillRunning says what happens next to the runs that a cancel has left, or has interrupted.
-func StillRunning(interrupted bool, retryLost string) string {
+func StillRunning(interrupted bool) string {
 	if !interrupted {
 		return "a run that fails or loses its worker is tried again"
 	}
 	return "a run that hangs or has no worker is cancelled when its lease ends; " +
-		"`" + retryLost + "` ends the leases of stopped and killed workers now"
+		"if its worker is gone, `bridge status` says how to end the lease now"
 }
 
 // KeyStaysInUse follows a cancel by a dedupe key.

@@ -2,6 +2,7 @@ package budget_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
@@ -101,6 +103,64 @@ func TestBudgetOfALoneEvent(t *testing.T) {
 				t.Errorf("the budget is %v claims", c.claims)
 			}
 			fire(20, time.Millisecond)
+		})
+	}
+}
+
+// A relay that kept looking after each notification would find these rows too. Its next poll is far away.
+func TestNothingWaitsBecauseOfALoneEvent(t *testing.T) {
+	type job struct{ FailsOnce bool }
+	for name, after := range map[string]func(*testing.T, *postgres.Store, *pgxpool.Pool) any{
+		"a short backoff": func(*testing.T, *postgres.Store, *pgxpool.Pool) any { return job{FailsOnce: true} },
+		"a short delay": func(*testing.T, *postgres.Store, *pgxpool.Pool) any {
+			return waybill.Envelope{Event: job{}, DueAt: time.Now().Add(200 * time.Millisecond)}
+		},
+		"an open import has used up the notifications": func(t *testing.T, st *postgres.Store, pool *pgxpool.Pool) any {
+			tx, err := pool.Begin(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { tx.Rollback(context.Background()) })
+			for range 20 {
+				time.Sleep(time.Millisecond)
+				if _, err := st.Fire(t.Context(), tx, job{}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			return job{}
+		},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			var succeeded atomic.Int64
+			reg, pool := waybill.NewRegistry("shop"), services.Pool(t, services.Migrated(t))
+			waybill.Declare[job](reg, "job")
+			waybill.On(reg, "run", func(ctx context.Context, j job) error {
+				if j.FailsOnce && waybill.DeliveryFrom(ctx).Attempt == 1 {
+					return errors.New("busy")
+				}
+				succeeded.Add(1)
+				return nil
+			}, waybill.Options{Backoff: waybill.Backoff{Base: 100 * time.Millisecond, Max: 100 * time.Millisecond}})
+			st, err := postgres.Open(t.Context(), pool, reg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var running sync.WaitGroup
+			t.Cleanup(running.Wait)
+			running.Go(func() {
+				options := bridge.Options{Poll: 20 * time.Second, Logger: slog.New(slog.DiscardHandler)}
+				if err := bridge.Run(t.Context(), st, local.New(), options); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(3 * time.Second)
+			_, first := st.FireAll(t.Context(), job{})
+			time.Sleep(20 * time.Millisecond)
+			_, second := st.FireAll(t.Context(), after(t, st, pool))
+			time.Sleep(store.NotifiedFor)
+			if err := errors.Join(first, second); err != nil || succeeded.Load() != 2 {
+				t.Errorf("%d of 2 jobs have succeeded, and the error is %v", succeeded.Load(), err)
+			}
 		})
 	}
 }
