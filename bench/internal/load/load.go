@@ -4,7 +4,7 @@
 // and latency.go measure Waybill's relay and worker with each queue. mysql.go has what differs on MySQL.
 // shop.go follows each task of an outbox to its handler, and history.go does that beside the old events of fill.go.
 // fleet.go measures many processes, each of which runs replica.go. waits.go measures how soon jobs start on several workers,
-// and pooler.go how soon they start behind PgBouncer.
+// and pooler.go how soon they start behind PgBouncer. inbox.go measures consumers of RabbitMQ.
 package load
 
 import (

@@ -32,7 +32,7 @@ type config struct {
 }
 
 const defaultCases = "steady,fire,through,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal," +
-	"table,network,history,mysql,waits,pooler"
+	"table,network,ontx,inbox,history,mysql,waits,pooler"
 
 func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
 	c := &config{slots: []int{laneSlots}, base: load.Load{

@@ -103,12 +103,8 @@ func publish(ctx context.Context, channel *amqp.Channel, queue string, messages 
 
 // Subscribe declares the quorum queue e.Name, and calls e.Job for each of its messages.
 func (e *Env) Subscribe() error {
-	e.DeleteAtEnd(e.AMQP, e.Name)
-	channel, err := e.channel()
+	channel, err := e.declareQueue()
 	if err != nil {
-		return err
-	}
-	if _, err := channel.QueueDeclare(e.Name, true, false, false, false, amqp.Table{amqp.QueueTypeArg: amqp.QueueTypeQuorum}); err != nil {
 		return err
 	}
 	if e.Acks {
@@ -128,6 +124,16 @@ func (e *Env) Subscribe() error {
 		}
 	}()
 	return nil
+}
+
+func (e *Env) declareQueue() (*amqp.Channel, error) {
+	e.DeleteAtEnd(e.AMQP, e.Name)
+	channel, err := e.channel()
+	if err != nil {
+		return nil, err
+	}
+	_, err = channel.QueueDeclare(e.Name, true, false, false, false, amqp.Table{amqp.QueueTypeArg: amqp.QueueTypeQuorum})
+	return channel, err
 }
 
 // channel opens a connection that lasts until the end of the run.
