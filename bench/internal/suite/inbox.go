@@ -32,6 +32,6 @@ func (c *config) inboxCases() []benchCase {
 		},
 		inbox("inbox-loopback", "small bodies", near, system.OwnInbox, 0.6, system.Inbox, system.SQLInbox),
 		inbox("inbox-network", fmt.Sprintf("answers %s late", far.Delay), far, system.OwnInbox, 1, system.Inbox, system.SQLInbox),
-		inbox("inbox-large", "bodies of 100 kB", large, system.OwnFullInbox, 0.8, system.Inbox),
+		inbox("inbox-large", "bodies of 100 kB", large, system.OwnFullInbox, 0.8, system.Inbox, system.RawInbox),
 	}
 }

@@ -15,20 +15,21 @@ import (
 	waybillamqp "github.com/waybill-go/waybill/backend/amqp"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/store"
 )
 
 // The jobs of these systems each insert a row into the table bookings, in a transaction.
 var (
 	// OnTx and OnSQLTx are Local with an OnTx receiver, for a pgx.Tx and a *sql.Tx.
-	OnTx    = System{Name: "waybill-ontx", Open: openBooking(declareOnTx, false)}
-	OnSQLTx = System{Name: "waybill-ontx-sql", Open: openBooking(declareOnSQLTx, false)}
+	OnTx    = System{Name: "waybill-ontx", Open: openBooking(declareOnTx, nil)}
+	OnSQLTx = System{Name: "waybill-ontx-sql", Open: openBooking(declareOnSQLTx, nil)}
 	// OwnTx has an ordinary receiver that begins its own transaction, so a crash can repeat its row.
-	OwnTx = System{Name: "waybill-own-tx", Open: openBooking(declareOwnTx, false)}
+	OwnTx = System{Name: "waybill-own-tx", Open: openBooking(declareOwnTx, nil)}
 
 	// Inbox and SQLInbox are OnTx and OnSQLTx with events from the queue that Publish has filled.
-	Inbox    = System{Name: "waybill-inbox", Open: openBooking(declareOnTx, true)}
-	SQLInbox = System{Name: "waybill-inbox-sql", Open: openBooking(declareOnSQLTx, true)}
+	Inbox    = System{Name: "waybill-inbox", Open: openBooking(declareOnTx, typedEvent)}
+	SQLInbox = System{Name: "waybill-inbox-sql", Open: openBooking(declareOnSQLTx, typedEvent)}
+	// RawInbox is Inbox with each body as its event's payload, so only the receiver decodes it.
+	RawInbox = System{Name: "waybill-inbox-raw", Open: openBooking(declareOnTx, rawEvent)}
 	// OwnInbox is the consumer that a team would write for the same guarantee. OwnFullInbox also stores the bodies.
 	OwnInbox     = System{Name: "own-inbox", Open: openConsumer(false)}
 	OwnFullInbox = System{Name: "own-inbox", Open: openConsumer(true)}
@@ -62,7 +63,8 @@ func declareOwnTx(e *Env, reg *waybill.Registry) {
 	})
 }
 
-func openBooking(declare func(*Env, *waybill.Registry), hasInbox bool) func(context.Context, *Env) (Instance, error) {
+// openBooking adds an Inbox unless event is nil.
+func openBooking(declare func(*Env, *waybill.Registry), event func(amqp.Delivery) (any, error)) func(context.Context, *Env) (Instance, error) {
 	return func(ctx context.Context, e *Env) (Instance, error) {
 		reg := waybill.NewRegistry("shop")
 		waybill.Declare[Order](reg, Order{}.Kind())
@@ -72,8 +74,8 @@ func openBooking(declare func(*Env, *waybill.Registry), hasInbox bool) func(cont
 			return Instance{}, err
 		}
 		options := bridge.Options{Slots: e.Slots, Logger: log}
-		if hasInbox {
-			inbox, err := e.newInbox(st)
+		if event != nil {
+			inbox, err := waybillamqp.NewInbox(st, e.AMQP, e.Name, event, waybillamqp.InboxOptions{Logger: log})
 			if err != nil {
 				return Instance{}, err
 			}
@@ -90,9 +92,10 @@ func openBooking(declare func(*Env, *waybill.Registry), hasInbox bool) func(cont
 	}
 }
 
-func (e *Env) newInbox(st store.Store) (*waybillamqp.Inbox, error) {
-	event := func(message amqp.Delivery) (any, error) { return decodeOrder(message) }
-	return waybillamqp.NewInbox(st, e.AMQP, e.Name, event, waybillamqp.InboxOptions{Logger: log})
+func typedEvent(message amqp.Delivery) (any, error) { return decodeOrder(message) }
+
+func rawEvent(message amqp.Delivery) (any, error) {
+	return waybill.Event{Name: Order{}.Kind(), Payload: message.Body}, nil
 }
 
 func decodeOrder(message amqp.Delivery) (o Order, err error) {
@@ -110,11 +113,14 @@ func openConsumer(storesBodies bool) func(context.Context, *Env) (Instance, erro
 		}
 		_, err = e.Pool.Exec(ctx, bookingsSQL+"; "+inboxTableSQL)
 		return Instance{Serve: func(ctx context.Context) error {
+			ctx, stop := context.WithCancel(ctx)
+			defer stop()
 			messages, err := channel.ConsumeWithContext(ctx, e.Name, "", false, false, false, false, nil)
 			if err != nil {
 				return err
 			}
 			consume := func(ctx context.Context) error {
+				defer stop() // after an error, this ends the others too
 				for message := range messages {
 					if err := e.consume(context.WithoutCancel(ctx), message, storesBodies); err != nil {
 						return err
