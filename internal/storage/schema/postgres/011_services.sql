@@ -59,6 +59,12 @@ BEGIN
     -- The service that has fired the event. It is null for SQL, for an operator, and for release 0.14.0.
     ALTER TABLE waybill.event ADD COLUMN IF NOT EXISTS service text; /**/
 
+    -- The default method, pglz, takes most of the server's time for a large payload. This only affects new rows.
+    -- PostgreSQL 13 doesn't have the setting, and a server can be built without lz4.
+    IF EXISTS (SELECT FROM pg_settings WHERE name = 'default_toast_compression' AND 'lz4' = ANY(enumvals)) THEN
+        EXECUTE 'ALTER TABLE waybill.event ALTER COLUMN payload SET COMPRESSION lz4'; /**/
+    END IF; /**/
+
     INSERT INTO waybill.version SELECT '11' EXCEPT SELECT version FROM waybill.version; /**/
     PERFORM set_config('lock_timeout', callers, true); /**/
 END $$;
