@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	_ "github.com/lib/pq"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store/postgres"
 )
 
 func (a anyTx) rollback() error {
@@ -108,14 +111,41 @@ var transactionFaults = []struct {
 // A run counts as an attempt if its receiver made the transaction fail, and only then.
 func TestFaultsInTransactions(t *testing.T) {
 	t.Parallel()
-	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) { testFaults(t, db, "*sql.Tx") }, stores.Options{Shared: true})
+	stores.EachOnWallClock(t, func(t *testing.T, db *stores.Database) { testFaults(t, db, "*sql.Tx", db.Open) }, stores.Options{Shared: true})
 	t.Run("pgx", func(t *testing.T) {
 		t.Parallel()
-		testFaults(t, stores.Postgres(t), "pgx.Tx")
+		db := stores.Postgres(t)
+		testFaults(t, db, "pgx.Tx", db.Open)
+	})
+	for name, driver := range map[string]string{"pgx": "pgx", "libpq": "postgres"} {
+		t.Run("option SQL with "+name, func(t *testing.T) {
+			t.Parallel()
+			db := stores.Postgres(t, stores.Options{Shared: true})
+			testFaults(t, db, "*sql.Tx", func(reg *waybill.Registry) stores.Store { return openWithSQL(t, db, reg, driver, db.URL()) })
+		})
+	}
+	t.Run("behind a pooler", func(t *testing.T) {
+		t.Parallel()
+		db := stores.Postgres(t, stores.Options{Shared: true})
+		pooled := services.OwnPgBouncer(t, db.URL()) + "&default_query_exec_mode=cache_describe"
+		testFaults(t, db, "*sql.Tx", func(reg *waybill.Registry) stores.Store { return openWithSQL(t, db, reg, "pgx", pooled) })
 	})
 }
 
-func testFaults(t *testing.T, db *stores.Database, txType string) {
+func openWithSQL(t *testing.T, db *stores.Database, reg *waybill.Registry, driver, url string) stores.Store {
+	pool, err := sql.Open(driver, url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { pool.Close() })
+	st, err := postgres.Open(t.Context(), db.Pool, reg, postgres.Options{SQL: pool, Timeout: time.Minute, Logger: db.Logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return st
+}
+
+func testFaults(t *testing.T, db *stores.Database, txType string, open func(*waybill.Registry) stores.Store) {
 	reg := waybill.NewRegistry("shop")
 	for _, c := range transactionFaults {
 		reg.Add(waybill.Receiver{
@@ -123,9 +153,10 @@ func testFaults(t *testing.T, db *stores.Database, txType string) {
 			RunTx: func(_ context.Context, tx any, _ *waybill.Delivery) error { return c.run(anyTx{t, tx, db.Pool}) },
 		})
 	}
-	st := db.Open(reg)
+	st := open(reg)
 	for _, c := range transactionFaults {
-		if !strings.Contains(c.on, db.Name) {
+		// lib/pq can lose the server's last message, and only that reveals a limit that the transaction itself has set.
+		if !strings.Contains(c.on, db.Name) || (strings.HasPrefix(c.name, "idle") && strings.HasSuffix(t.Name(), "libpq")) {
 			continue
 		}
 		d := deliverOne(t, st, c.name)
