@@ -5,6 +5,7 @@ package postgres
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -112,5 +113,45 @@ func TestCallsLeaveNoSettings(t *testing.T) {
 		if got := settings(b.pool); got != before {
 			t.Errorf("the connection has %s, want %s", got, before)
 		}
+	}
+}
+
+// The receiver's deferred triggers run after the ack, and the server has to end the transaction if its worker is gone.
+func TestSettingsAfterTheAckOfARun(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 2, Options{Timeout: time.Minute})
+	b.fire(1)
+	ack := succeeded(b.take(b.claim(1, "stock")...)[0])
+	const change = `SET LOCAL statement_timeout = '1h'; SET LOCAL lock_timeout = '2h'; SET LOCAL jit = on`
+	const settings = `SELECT string_agg(current_setting(name), ' ')
+	    FROM unnest('{statement_timeout,lock_timeout,jit,enable_seqscan,idle_in_transaction_session_timeout}'::text[]) AS name`
+	if _, got := b.ackAndUndo(pgxTx, change, ack, settings); got != "1h 2h on on 1min" {
+		t.Errorf("the settings are %s", got)
+	}
+}
+
+// An extension of the lease locks the row for a moment, and replaces it with a new version.
+func TestAckOfARunWaitsForItsRow(t *testing.T) {
+	t.Parallel()
+	b := setup(t, 4, Options{Timeout: time.Minute})
+	b.fire(1)
+	ack := succeeded(b.take(b.claim(1, "stock")...)[0])
+	var running sync.WaitGroup
+	defer running.Wait()
+	err := pgx.BeginFunc(t.Context(), b.pool, func(extension pgx.Tx) error {
+		run(t, extension, `UPDATE waybill.delivery SET lease_expires_at = lease_expires_at + interval '1 hour'`)
+		running.Go(func() {
+			if result, _ := b.ackAndUndo(pgxTx, `SET LOCAL lock_timeout = 1`, ack, `SELECT ''`); result != store.Recorded {
+				t.Errorf("the ack is %q", result)
+			}
+		})
+		b.until("the ack to outlast the receiver's lock_timeout", func() bool {
+			return t.Failed() || count(t, b.pool, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
+			    AND wait_event_type = 'Lock' AND clock_timestamp() - query_start > interval '50 ms'`) > 0
+		})
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
