@@ -2,6 +2,7 @@ package budget_test
 
 import (
 	"context"
+	"database/sql"
 	"log/slog"
 	"strings"
 	"sync"
@@ -18,14 +19,36 @@ import (
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
+type order struct{ Note string }
+
 // The budgets of the two Outboxes are in their own packages.
 func TestBudgetOfLocal(t *testing.T) {
+	checkLocal(t, 10, budget.Cost{Statements: 8.83, RoundTrips: 5.56, Allocations: 500}, func(reg *waybill.Registry, run func() error) {
+		waybill.On(reg, "job", func(context.Context, order) error { return run() })
+	})
+}
+
+func TestBudgetOfOnTx(t *testing.T) {
+	checkOnTx[pgx.Tx](t, budget.Cost{Statements: 15.7, RoundTrips: 8.5, Allocations: 580})
+}
+
+func TestBudgetOfOnTxWithDatabaseSQL(t *testing.T) {
+	checkOnTx[*sql.Tx](t, budget.Cost{Statements: 15.7, RoundTrips: 8.5, Allocations: 632})
+}
+
+func checkOnTx[Tx any](t *testing.T, cost budget.Cost) {
+	const slots = 2 // the pool has to be larger
+	checkLocal(t, slots, cost, func(reg *waybill.Registry, run func() error) {
+		waybill.OnTx(reg, "job", func(context.Context, Tx, order) error { return run() })
+	})
+}
+
+func checkLocal(t *testing.T, slots int, cost budget.Cost, declare func(reg *waybill.Registry, run func() error)) {
 	bubble.Test(t, func(t *testing.T) {
-		type order struct{ Note string }
 		var ran atomic.Int64
 		meter, reg := budget.New(t), waybill.NewRegistry("shop")
 		waybill.Declare[order](reg, "order")
-		waybill.On(reg, "job", func(context.Context, order) error { ran.Add(1); return nil })
+		declare(reg, func() error { ran.Add(1); return nil })
 		st, err := postgres.Open(t.Context(), meter.Pool, reg)
 		if err != nil {
 			t.Fatal(err)
@@ -33,7 +56,7 @@ func TestBudgetOfLocal(t *testing.T) {
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)
 		running.Go(func() {
-			options := bridge.Options{Slots: 10, Logger: slog.New(slog.DiscardHandler)}
+			options := bridge.Options{Slots: slots, Logger: slog.New(slog.DiscardHandler)}
 			if err := bridge.Run(t.Context(), st, local.New(), options); err != nil {
 				t.Error(err)
 			}
@@ -44,6 +67,6 @@ func TestBudgetOfLocal(t *testing.T) {
 			_, err := st.Fire(t.Context(), tx, event)
 			return err
 		}
-		meter.Check(budget.Cost{Statements: 8.83, RoundTrips: 5.56, Allocations: 500}, fire, func() int { return int(ran.Load()) })
+		meter.Check(cost, fire, func() int { return int(ran.Load()) })
 	})
 }
