@@ -5,16 +5,19 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/bench/internal/system"
 )
 
-// Consume measures a backlog in RabbitMQ, from the start of its consumer to the end of the last job. Drain would begin
-// with the first job, and so leave out what an Inbox has stored by then. It fails unless each order is booked once.
+// Consume measures a backlog in RabbitMQ, from the arrival of the first message to the end of the last job. Drain would
+// begin with the first job, and so leave out what an Inbox has stored by then.
+// It fails unless each order is booked once.
 func (l Load) Consume(ctx context.Context, s system.System) (Sample, error) {
 	return l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
-		jobs := newCountdown(l.Jobs)
+		first, jobs := sync.OnceValue(time.Now), newCountdown(l.Jobs)
+		r.env.Receive = func([]byte) { first() }
 		r.network.delay.Store(0) // until the backlog is there
 		app, err := r.open(ctx, s, jobs.count)
 		if err != nil {
@@ -25,11 +28,10 @@ func (l Load) Consume(ctx context.Context, s system.System) (Sample, error) {
 		}
 		r.network.delay.Store(int64(l.Delay))
 		sample, err := r.sample(ctx, func() (time.Duration, error) {
-			began := time.Now()
 			if err := during(ctx, app.Serve, jobs.wait); err != nil {
 				return 0, err
 			}
-			return jobs.endedAt.Sub(began), nil
+			return jobs.endedAt.Sub(first()), nil
 		})
 		if err != nil {
 			return nil, err

@@ -75,7 +75,10 @@ func openBooking(declare func(*Env, *waybill.Registry), event func(amqp.Delivery
 		}
 		options := bridge.Options{Slots: e.Slots, Logger: log}
 		if event != nil {
-			inbox, err := waybillamqp.NewInbox(st, e.AMQP, e.Name, event, waybillamqp.InboxOptions{Logger: log})
+			inbox, err := waybillamqp.NewInbox(st, e.AMQP, e.Name, func(message amqp.Delivery) (any, error) {
+				e.Receive(message.Body)
+				return event(message)
+			}, waybillamqp.InboxOptions{Logger: log})
 			if err != nil {
 				return Instance{}, err
 			}
@@ -135,6 +138,7 @@ func openConsumer(storesBodies bool) func(context.Context, *Env) (Instance, erro
 
 // consume books an order unless the table already has its message, and acknowledges that after the commit.
 func (e *Env) consume(ctx context.Context, message amqp.Delivery, storesBody bool) error {
+	e.Receive(message.Body)
 	o, err := decodeOrder(message)
 	if err != nil {
 		return err
