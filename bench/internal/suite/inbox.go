@@ -16,7 +16,7 @@ func (c *config) inboxCases() []benchCase {
 	large.Payloads = load.LargePayloads(100_000)
 	inbox := func(name, title string, l load.Load, peer system.System, factor float64, systems ...system.System) benchCase {
 		b := benchCase{
-			name: name, title: "RabbitMQ Inbox with OnTx and a consumer with an inbox table, 10 slots, " + title,
+			name: name, title: "RabbitMQ Inbox with OnTx and a consumer with an inbox table, 10 runs at a time, " + title,
 			rows: c.systems(load.Load.Consume, l, append(systems, peer)...),
 		}
 		for _, s := range systems {

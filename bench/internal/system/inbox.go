@@ -83,6 +83,7 @@ func openBooking(declare func(*Env, *waybill.Registry), event func(amqp.Delivery
 				return Instance{}, err
 			}
 			options.Inboxes = append(options.Inboxes, inbox)
+			options.Slots++ // the worker keeps one free for the messages that the Inbox sets aside
 		}
 		_, err = e.Pool.Exec(ctx, bookingsSQL)
 		return Instance{
