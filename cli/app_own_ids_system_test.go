@@ -229,7 +229,7 @@ func TestOwnIDsOfOldEvents(t *testing.T) {
 		if stderr := p.finds([]int64{4, 2, 1}, "--correlation-id", "req", "--since", "40d"); stderr != "" {
 			p.t.Errorf("a complete search prints %q", stderr)
 		}
-		if got := p.succeeds("cancel", "--correlation-id", "req"); got.out != "cancelled: 1\n" || got.err != "" {
+		if got := p.succeeds("cancel", "--correlation-id", "req"); got.out != "cancelled: 1\n" || strings.Contains(got.err, "searched") {
 			p.t.Errorf("the cancel of an old event: %+v", got)
 		}
 		p.outputHas("retry --correlation-id req", "retried: 1")

@@ -50,7 +50,7 @@ func TestSettingsWithoutEffect(t *testing.T) {
 		"relay --once --slots 2 --backend local: --lane mail": "",
 		"relay --once --receivers " + misspelled:              "lane mial",
 		"relay --once --backend " + b.backend + "&db=1&db=2":  "?db",
-		"retry --status failed --timeout 5s --yes":            "--timeout",
+		"retry --all --timeout 5s --yes":                      "--timeout",
 		"simulate --backlog 9 --no-window --max-wait 1s":      "--max-wait",
 	} {
 		// miniredis has no command CONFIG, which causes one more warning.

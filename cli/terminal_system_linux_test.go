@@ -88,7 +88,7 @@ func TestQuestion(t *testing.T) {
 		{"retry --receiver crm --limit 1", "", "retried: 1\n", ""},
 		{"retry --receiver crm --limit 100 --yes", "", "retried: 100\n", ""},
 		{"cancel --all --receiver crm", "y\n", "cancelled: 101\n", "101 pending deliveries of crm will not be sent. Continue? [y/N] y\r\n"},
-		{"retry --status cancelled --yes", "", "retried: 101\n", ""},
+		{"retry --status cancelled --all --yes", "", "retried: 101\n", ""},
 		{"cancel --all --yes", "", "cancelled: 202\n", ""},
 		{"prune --older-than 1us", "no\n", "", "events of shop: deleted if they finished before NOW UTC (1µs ago)\r\n" +
 			"events without a service: deleted if they finished before NOW UTC (1µs ago)\r\n" +
@@ -104,7 +104,10 @@ func TestQuestion(t *testing.T) {
 		if got.status != 0 || got.out != test.out {
 			t.Errorf("%s: exit status %d, output %q, want %q", test.args, got.status, got.out, test.out)
 		}
-		poll.Until(t, "the text on the terminal", func() bool { return minute.ReplaceAllString(tty.screen.String(), "NOW") == test.screen })
+		poll.Until(t, "the text on the terminal", func() bool {
+			screen, _, _ := strings.Cut(tty.screen.String(), "to undo this: ")
+			return minute.ReplaceAllString(screen, "NOW") == test.screen
+		})
 	}
 }
 
@@ -163,7 +166,7 @@ func TestTableFitsTerminal(t *testing.T) {
 func TestRetryAsksIfAFailureEventHasFired(t *testing.T) {
 	t.Parallel()
 	b := setupRefunded(t)
-	for _, args := range []string{"retry --receiver ship", "retry --wait 1"} {
+	for _, args := range []string{"retry --receiver ship --handled", "retry --wait 1"} {
 		tty := newTerminal(t)
 		got := b.runOn(t.Context(), tty, func() { io.WriteString(tty, "n\n") }, strings.Fields(args)...)
 		if screen := tty.screen.String(); got.out != "" || !strings.Contains(screen, "parcel.failed has already fired") {

@@ -205,10 +205,12 @@ func (v *visit) press(button browser.Link) {
 
 // followText does what the text of a problem without such a button says.
 func (v *visit) followText() {
-	isReadingFix := func(a incidents.Advice) bool { return a.Shows != "" && a.From == "" && begins(v.shop.Problem().Fix, a) }
+	isReadingFix := func(a incidents.Advice) bool {
+		return a.Shows != "" && a.From == "" && begins(withoutNamespace(v.shop.Problem().Fix), a)
+	}
 	if i := slices.IndexFunc(v.incident.Advice, changesByStatus); i >= 0 && !slices.ContainsFunc(v.incident.Advice, isReadingFix) {
 		fix := forPSQL(v.shop.Problem().Fix, v.shop.URL) // the dashboard leaves the URL to the operator
-		v.change(fix, v.incident.Advice[i])
+		v.change(withoutNamespace(fix), v.incident.Advice[i])
 	} else {
 		v.repair()
 	}

@@ -6,7 +6,7 @@ func StillRunning(interrupted bool) string {
 		return "a run that fails or loses its worker is tried again"
 	}
 	return "a run that hangs or has no worker is cancelled when its lease ends; " +
-		"if its worker is gone, `bridge status` says how to end the lease now"
+		"once its worker has been silent for 30 seconds, `bridge show delivery ID` has the command that ends the lease"
 }
 
 // KeyStaysInUse follows a cancel by a dedupe key.
