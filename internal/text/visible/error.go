@@ -47,7 +47,7 @@ var phrases = `(?:` + strings.Join([]string{
 	`the (?:receiver|handler) ended its goroutine with runtime\.Goexit: return an error instead`,
 
 	// Planning and decoding.
-	`targets of receiver [^\s:]+`, `find the event's key`, `[\w.-]+ was not fired`,
+	`(?:fire [\w.-]+: )?targets of receiver [^\s:]+`, `find the event's key`, `[\w.-]+ was not fired`,
 	`decode the payload of \S+ as [^:]+(?:: field [\w.*\[\]]+)?`,
 	`json: cannot unmarshal \w+ into Go (?:value|struct field [\w.]+) of type \S+`,
 	`upgrade the payload of \S+ from version \d+ to \d+`,
