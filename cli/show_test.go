@@ -45,16 +45,16 @@ func TestLook(t *testing.T) {
 DELIVERY  EVENT  NAME          RECEIVER      ATTEMPTS  STATUS (UTC)            ERROR
 6         2      order.placed  audit.log     0 of 20   pending since 11:47:55
 5         2      order.placed  mail.receipt  1 of 20   succeeded at 11:47:55
-4         2      order.placed  crm.sync      1 of 1    failed at 11:47:55      sh exited with code 3 (answer pmtb)
+4         2      order.placed  crm.sync      1 of 1    failed at 11:47:55      sh exited with code 3 (answer mbnd)
 3         1      order.placed  audit.log     0 of 20   pending since 11:47:54
 there are more: repeat the command with --after 3
 $ bridge list --after 3
 DELIVERY  EVENT  NAME          RECEIVER      ATTEMPTS  STATUS (UTC)           ERROR
 2         1      order.placed  mail.receipt  1 of 20   succeeded at 11:47:55
-1         1      order.placed  crm.sync      1 of 1    failed at 11:47:55     sh exited with code 3 (answer pmtb)
+1         1      order.placed  crm.sync      1 of 1    failed at 11:47:55     sh exited with code 3 (answer mbnd)
 $ bridge list --status failed --receiver crm.sync --event 2
 DELIVERY  EVENT  NAME          RECEIVER  ATTEMPTS  STATUS (UTC)        ERROR
-4         2      order.placed  crm.sync  1 of 1    failed at 11:47:55  sh exited with code 3 (answer pmtb)
+4         2      order.placed  crm.sync  1 of 1    failed at 11:47:55  sh exited with code 3 (answer mbnd)
 $ bridge list --event order.plcaed
 bridge: no receiver and no new event has the name "order.plcaed": correct it, or search with since for older events; known names: order.placed
 exit status 1
@@ -65,20 +65,20 @@ $ bridge list --event order.placed --status running
 no deliveries
 $ bridge errors
 RECEIVER  ATTEMPTS  FAILED  FIRST (UTC)  LAST (UTC)  DELIVERY  ERROR
-crm.sync         2       2     11:47:55    11:47:55         4  sh exited with code 3 (answer pmtb)
+crm.sync         2       2     11:47:55    11:47:55         4  sh exited with code 3 (answer mbnd)
 $ bridge running
 no worker is running
 
 RECEIVER   RUNNING  LONGEST  WAITING  OLDEST
 audit.log        0        -        2  303 ms
 $ bridge show delivery 1
-Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer pmtb)
+Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer mbnd)
 next: bridge retry --wait delivery 1
 
 delivery 1 of event 1 (order.placed), recorded at 2026-12-17 11:47:54 UTC
 
 ATTEMPT  TIME (UTC)           TOOK   WORKER    OUTCOME  ANSWER
-1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3 (answer pmtb); exit status 3: [hidden]
+1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3 (answer mbnd); exit status 3: [hidden]
 
 An answer can quote the payload, so add --show-payload to read it.
 $ bridge show event 1
@@ -87,7 +87,7 @@ correlation id  UUID
 header request  [hidden]
 payload         50 bytes, see --show-payload
 
-delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer pmtb)
+delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer mbnd)
 delivery 2: Delivered to mail.receipt at 11:47:55 UTC, 230 ms after the event, first attempt, exit status 0
 delivery 3: Not delivered to audit.log yet: no relay is running for the lane audit
 $ bridge show --payload customer.email=ann@example.org --since 1h --show-payload
@@ -103,7 +103,7 @@ payload
   }
 }
 
-delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer pmtb)
+delivery 1: Not delivered to crm.sync: failed at 11:47:55 UTC after 1 of 1 attempts: sh exited with code 3 (answer mbnd)
 delivery 2: Delivered to mail.receipt at 11:47:55 UTC, 230 ms after the event, first attempt, exit status 0
 delivery 3: Not delivered to audit.log yet: no relay is running for the lane audit
 searched the events since 2026-12-17 10:47:55 UTC for customer.email=ann@example.org: found 1 event
@@ -118,7 +118,7 @@ next: bridge relay --lane default
 delivery 1 of event 1 (order.placed), recorded at 2026-12-17 11:47:54 UTC
 
 ATTEMPT  TIME (UTC)           TOOK   WORKER    OUTCOME  ANSWER
-1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3 (answer pmtb); exit status 3: [hidden]
+1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3 (answer mbnd); exit status 3: [hidden]
 -        2026-12-17 11:47:56  -      -         retried  by USER: back
 1        2026-12-17 11:47:56  -      -         next     -
 
