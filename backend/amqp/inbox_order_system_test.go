@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -93,6 +94,48 @@ func TestInboxWaitsForAnotherConsumerOfAnOrderedQueue(t *testing.T) {
 	wantNoError(t, check(t, st)) // or a rolling deploy would never stop the other one
 
 	wantNoError(t, b.channel.Cancel("earlier release", false))
+	b.publish("orders", orderMessages(1, 3)...)
+	b.wantOrders(1, 2, 3)
+}
+
+func TestInboxRefusesToStandByForAnAutoDeleteQueue(t *testing.T) {
+	for _, isDurable := range []bool{true, false} {
+		t.Run(fmt.Sprint("durable=", isDurable), func(t *testing.T) {
+			b := postgresBilling(t)
+			_, err := b.channel.QueueDelete("orders", false, false, false)
+			wantNoError(t, err)
+			if _, err = b.channel.QueueDeclare("orders", isDurable, true, false, false, nil); err != nil && !isDurable {
+				t.Skip("this RabbitMQ only allows durable queues:", err)
+			}
+			wantNoError(t, err)
+			b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+			b.awaitLog(1, logReading) // one replica is no worse off than any other consumer of such a queue
+
+			second := b.open(inOrder)
+			b.start(b.orderedInbox(second, time.Hour, toOrder).Run)
+			poll.Until(t, "the second replica decides", func() bool {
+				return len(b.log.Lines(logStandby))+len(b.log.Lines("auto-delete")) > 0
+			})
+			b.log.Want(t, 0, logStandby)
+			if err := check(t, second); err == nil || !strings.Contains(err.Error(), "x-expires") {
+				t.Errorf("the check returned %v, so a rolling deploy would stop the replica that keeps the queue alive", err)
+			}
+			b.publish("orders", orderMessages(1, 3)...)
+			b.wantOrders(1, 2, 3)
+		})
+	}
+}
+
+func TestInboxStandsByForAClassicQueueThatStays(t *testing.T) {
+	b := postgresBilling(t)
+	_, err := b.channel.QueueDelete("orders", false, false, false)
+	wantNoError(t, err)
+	b.declare("orders", amqp091.Table{"x-expires": 3_600_000})
+	stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.awaitLog(1, logReading)
+	b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.awaitLog(1, logStandby)
+	stop()
 	b.publish("orders", orderMessages(1, 3)...)
 	b.wantOrders(1, 2, 3)
 }

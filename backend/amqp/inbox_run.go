@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
-
-	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
@@ -28,6 +25,7 @@ type inboxRun struct {
 	barrier  barrier
 	line     inboxLine
 	survived int64 // the event of the last suspect that it has tried
+	isKept   bool  // as far as it can tell, RabbitMQ keeps the queue while that has no consumer
 }
 
 // Run stores messages until ctx is cancelled, finishes the current transaction, and returns nil. You only need to call it
@@ -134,107 +132,6 @@ func (r *inboxRun) serve(ctx context.Context) error {
 	err = reader.read(ctx)
 	reader.endSweep(ctx, err)
 	return reader.asBarrier(err)
-}
-
-// To keep a queue's order, only one consumer may read it. Quorum queues ignore exclusive consumers, and an election in the
-// database would know neither a consumer of another release, nor whether a frozen replica still has messages. So a replica
-// subscribes once RabbitMQ says that nobody else has. A lock in the database keeps two from deciding that together.
-
-var (
-	errTaken   = errors.New("the queue has another consumer")
-	errForeign = errors.New("the queue has a consumer that isn't one of this service's inboxes: " +
-		"stop it, because only one consumer can keep the order")
-)
-
-const (
-	// lockedFor limits the requests under the lock, which in SQLite blocks all writers.
-	lockedFor = 5 * time.Second
-	// ticksPerLook is how often a replica on standby checks who is reading.
-	ticksPerLook = 10
-	// sweepTicks is how long the other replicas get to stop before a sweep.
-	sweepTicks = 15
-)
-
-// subscribeAlone waits until the queue has no other consumer, and then subscribes.
-func (r *inboxReader) subscribeAlone(ctx context.Context) error {
-	began, replicaSeen := time.Now(), time.Now()
-	for ticks := 0; ; ticks++ {
-		if err := r.trySubscribeAlone(ctx); !errors.Is(err, errTaken) {
-			return err
-		}
-		if !r.isAlone && time.Since(began) > sweepTicks*r.times.tick { // a sweep mustn't wait for a consumer that stays
-			r.barrier.sweeps, r.barrier.toFetch = 0, 0
-			return errResubscribe
-		}
-		if ticks%ticksPerLook == 0 {
-			if isReading, err := r.isReplicaReading(ctx); isReading || err != nil {
-				replicaSeen = time.Now()
-			}
-			var trouble error
-			if time.Since(replicaSeen) > r.times.foreign {
-				trouble = errForeign
-			}
-			r.report(inboxes.Standby, trouble)
-		}
-		if ticks == 0 {
-			r.log.InfoContext(ctx, "the inbox is on standby, because its queue has another consumer")
-		}
-		if !clock.Sleep(ctx, r.times.tick) {
-			return ctx.Err()
-		}
-	}
-}
-
-func (r *inboxReader) trySubscribeAlone(ctx context.Context) error {
-	queue, err := r.inspect(ctx)
-	if err != nil {
-		return err
-	}
-	// A quorum queue also answers with zeros if its leader is slow, so those don't prove that a replica has gone.
-	if queue.Messages == 0 {
-		if isReading, err := r.isReplicaReading(ctx); isReading || err != nil {
-			return errors.Join(err, errTaken)
-		}
-	}
-	// If a message in the line crashes the process, that mustn't use up the deliveries of those in RabbitMQ.
-	r.advanceLineAfresh(ctx)
-	return r.rehearse(ctx, r.marker("lock"), func(in store.Store) error {
-		if err := r.checkBarrier(ctx, in); err != nil {
-			return err
-		}
-		ctx, cancel := withTimeout(ctx, lockedFor)
-		defer cancel()
-		if _, err := r.inspect(ctx); err != nil {
-			return err
-		}
-		return r.subscribe(ctx)
-	})
-}
-
-// inspect returns errTaken if the queue has a consumer.
-func (r *inboxReader) inspect(ctx context.Context) (queue amqp.Queue, err error) {
-	err = r.callAside(ctx, "count the consumers of queue "+r.queue, func(channel *amqp.Channel) (err error) {
-		queue, err = channel.QueueDeclarePassive(r.queue, durable, autoDelete, exclusive, noWait, nil)
-		return err
-	})
-	if queue.Consumers > 0 {
-		return queue, errTaken
-	}
-	return queue, err
-}
-
-// isReplicaReading goes by the heartbeats, so it stays true for a while after a kill.
-func (r *inboxRun) isReplicaReading(ctx context.Context) (bool, error) {
-	now, err := r.store.Now(ctx)
-	if err != nil {
-		return false, err
-	}
-	processes, err := r.store.Processes(ctx)
-	return slices.ContainsFunc(processes, func(p store.Process) bool {
-		q := p.Queue
-		return p.ID != r.id && q != nil && q.Inbox != nil && q.Inbox.Queue == r.queue && q.Inbox.Activity == inboxes.Reading &&
-			r.records().Same(q.Service, r.service()) && now.Sub(p.SeenAt) <= heartbeat.Alive
-	}), err
 }
 
 // refresh probes the database, and finds out whether another program has added or removed an ordered receiver.
