@@ -33,6 +33,10 @@ const (
 // servers that won't fail together. It switches back once the first has been responding quickly for ten times
 // [FailoverOptions.Limit], and waits longer if that queue failed again soon after the last switch.
 //
+// Deliveries may start in a different order, even when both queues are working. If your relays run without their
+// window, messages in the first queue have to wait for their queue lease to expire. River has to be reachable when a
+// process starts, even if it is only the second queue.
+//
 // Consume reads both queues, with up to slots messages of each, because a worker limits its
 // runs itself. Without backend.Depther in the first queue, only a failed Enqueue shows that
 // it does not work. A queue with backend.Limiter cannot be one of the two. If River is the first

@@ -152,6 +152,10 @@ const (
 )
 
 // advise sets Lease and Timeout. Unless all runs were seen, it never shortens them, and so it has to know what they are.
+//
+// A default lease that the team has chosen stays as it is. Otherwise the lease stays at 5 minutes if the workers
+// recover quickly after a kill, because a long lease survives a database failover, and else follows the timeout, from
+// 80 seconds to 2 minutes. It is raised if necessary, so that it is longer than the longest run.
 func (r *Receiver) advise() {
 	r.Lease, r.Timeout = 0, 0
 	if r.Runs < enoughRuns || (r.lacksRuns && r.Declared == 0) {

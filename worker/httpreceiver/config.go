@@ -18,6 +18,9 @@
 //	429 or 503 with Retry-After  it waits, as with waybill.Defer
 //	anything else, or no answer  another attempt follows after the backoff
 //
+// Retry-After can hold seconds, a duration, a time or a Unix time, and the delivery waits for at least a second. If it
+// holds anything else, the response counts as a failed attempt.
+//
 // To ride out an outage without the backoff, set Config.WaitWhileDown.
 //
 // Redirects aren't followed, because that could send your headers to another host, or turn the POST into a GET.

@@ -9,6 +9,12 @@
 //   - Several series are added up if a column names them, or if their headers only differ in Prometheus labels.
 //   - A name such as "enqueued" fits a rate as well as a count. It is taken as a count, and the answer says so in its
 //     first line until the user passes --count-unit.
+//   - Times that are whole minutes are spread over their minute, and so are whole seconds with five or more jobs each.
+//     But whole minutes stay as they are if they are always several minutes apart. So do times such as 09:30:00, if
+//     their column has a name such as scheduled_at, or if the times at which the jobs finished do have seconds.
+//   - Rows can be in any order, and the header is optional. Titles above it are skipped, and so are comments that start
+//     with #.
+//   - A job without a run time borrows that of another job.
 //   - An interval without a value has no jobs, except in a running total, where the next value includes them.
 //   - If the counts add up to more than [MaxRows], "bridge size" replays the busiest periods job by job, and the rest
 //     by its counts. "bridge simulate" refuses such a file.
