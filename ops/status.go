@@ -114,6 +114,12 @@ type Database struct {
 //   - deliveries that are waiting behind other keys, or behind an earlier delivery of their own key
 //   - all the deliveries of a receiver that has blocked or paused keys
 //   - the tasks of each type in an Asynq queue
+//
+// An estimate is never 0 if there are any deliveries, and counts become exact when a backlog is close to being late.
+// Figures about the past are exact, except for the arrivals in the current minute.
+//
+// When a backlog is new, its rate is measured from the moment that work on it began. The forecast is only a rough guess
+// during the first minute, and doesn't account for slots that will become free when another backlog is cleared.
 func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Report, error) {
 	state, err := read.StateOf(ctx, st, queue, problem.Readings())
 	if err != nil {

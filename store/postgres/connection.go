@@ -121,6 +121,9 @@ func closePool(pool *pgxpool.Pool) {
 // FollowPrimary configures your pool to move to the new primary after a failover. Call it just before
 // pgxpool.NewWithConfig. If the URL has several hosts, the pool uses the one that accepts writes, and drops its
 // connections to an unresponsive server as soon as another one does. [NewFromURL] and the commands do this for you.
+//
+// Without it, add target_session_attrs=read-write&connect_timeout=2 to the URL, and expect a failover to take about 30
+// seconds.
 func FollowPrimary(config *pgxpool.Config) { primary.Follow(config) }
 
 // After a switchover, the connections of the pool can still lead to the old primary, which
