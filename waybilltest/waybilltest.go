@@ -72,6 +72,9 @@ func SQLiteWith(t testing.TB, reg *waybill.Registry, options sqlite.Options) *sq
 // Postgres creates the tables in this transaction, in their own schema. So the database
 // needs no migration, and tests can share it. The role needs the permission to create
 // schemas. Creating the tables takes about 50 ms.
+//
+// Everything runs in this transaction, so a failing InTx also undoes calls with waybill.WithTx(ctx, nil), which would
+// normally commit alone.
 func Postgres(t testing.TB, pool *pgxpool.Pool, reg *waybill.Registry) (*postgres.Store, pgx.Tx) {
 	t.Helper()
 	tx, err := pool.Begin(t.Context())

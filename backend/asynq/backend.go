@@ -45,6 +45,8 @@ var (
 type Options struct {
 	// CheckInterval is how often an idle worker polls Redis, in case it has missed a notification. Defaults to 900ms,
 	// or to 100ms while the worker can't get notifications.
+	// If the connection for notifications goes silent, for example because Sentinel has replaced a frozen primary, workers
+	// and servers from [Outbox.NewServer] notice that within 6 seconds and subscribe again.
 	CheckInterval time.Duration
 	Logger        *slog.Logger
 }
@@ -83,6 +85,8 @@ func New(connection asynq.RedisConnOpt, opts ...Options) (*Backend, error) {
 
 // NewFromRedisClient returns a Backend that uses your Redis client, and never closes or changes it. Set the client's
 // ContextTimeoutEnabled, or requests to an unresponsive Redis will ignore their context and wait for the ReadTimeout.
+//
+// Don't disable the client's ReadTimeout and WriteTimeout, and only close it after Run has returned.
 func NewFromRedisClient(client redis.UniversalClient, opts ...Options) (*Backend, error) {
 	return New(borrowed{client}, opts...)
 }

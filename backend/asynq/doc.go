@@ -17,6 +17,7 @@
 //
 // This package reads and writes Asynq's Redis keys directly. If you build with a version of Asynq that stores tasks
 // differently, the constructors return an error that lists the tested versions.
+// That check doesn't cover other programs that use the same Redis.
 //
 // # Source files
 //

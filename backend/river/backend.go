@@ -66,6 +66,9 @@ type Options struct {
 // Open returns a Backend that uses River's tables in the pool's database. It never closes your pool, but it does reset
 // the pool's connections if the server stops accepting writes, as happens after a failover. The pool has to come from
 // pgxpool.New or pgxpool.NewWithConfig, because Waybill can't copy the settings of one from pgxpool.New2.
+//
+// Waybill's workers delete completed jobs after 5 minutes, and discarded ones after a day. If only your own client runs
+// the jobs, its retention applies instead.
 func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, error) {
 	if err := extraconn.Check(pool); err != nil {
 		return nil, fmt.Errorf("open River: %w", err)

@@ -43,6 +43,10 @@ func newFranzGo(brokers ...string) (producer, error) {
 
 // Produce stops at the first error. Otherwise franz-go could fail a call's first records while it is still being given
 // the others, and then publish those.
+//
+// There is still a small chance that later messages of the same call overtake one that Kafka rejects, because the
+// client reports the rejection while it is still accepting them. For messages of more than 1 MB, raise
+// ProducerBatchMaxBytes.
 func (f franzGo) Produce(ctx context.Context, messages []Message, deliveries []*waybill.Delivery) (int, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

@@ -14,12 +14,20 @@ import (
 // Make shards a multiple of each topic's number of partitions. Then a shard only writes to one partition.
 const shards = 48
 
+// Message is what you fire to publish one record.
+//
+// If you have fired messages with a misspelled Topic, have Produce replace the wrong name with the right one, and only
+// correct the code that fires them afterwards. New messages can overtake any that are still pending at that point. To
+// drop them instead, cancel each shard, including keyless-0 to keyless-15 if some have a nil key:
+//
+//	for n in $(seq 0 47); do bridge cancel --all --running --yes --target invoces/$n; done
 type Message struct {
 	Topic      string
 	Key, Value []byte // any bytes; a message with a nil Key isn't kept in order
 }
 
 // MarshalJSON adds copies that an operator can search and read, because Key and Value are stored as base64.
+// They make a JSON message take nearly twice the space, so delete this method if you don't need them.
 func (m Message) MarshalJSON() ([]byte, error) {
 	stored := map[string]any{"Topic": m.Topic, "Key": m.Key, "Value": m.Value, "KeyText": string(m.Key)}
 	if json.Valid(m.Value) && utf8.Valid(m.Value) {
@@ -46,6 +54,10 @@ func declareOutbox(reg *waybill.Registry, shard func(Message) string, publish fu
 	})
 }
 
+// sharder groups keys into shards, because all the messages of a call have to have the same ordering key. If that were
+// the Kafka key, most calls would have a single message. It uses your partitioner, so all the keys of a shard belong to
+// the same partition. Each call of a keyless shard goes to a random partition, so a retry can avoid one that is
+// failing.
 func sharder(kafka producer) func(Message) string {
 	return func(m Message) string {
 		if m.Key == nil {

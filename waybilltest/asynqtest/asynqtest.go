@@ -36,6 +36,9 @@ func Redis(t testing.TB) asynq.RedisClientOpt {
 // Each task runs in an Asynq server with the Config of NewOutbox, or with that of an earlier HandlerFor
 // for its queue. So Asynq's context functions, the ResultWriter and the functions of the Config work as
 // in production.
+//
+// There are three differences: queue priorities have no effect, tasks from a plain asynq.Client don't run, and because
+// Advance doesn't change time.Now, it doesn't make a Timeout, Deadline or Unique expire.
 func Serve(t testing.TB, outbox *waybillasynq.Outbox, handler asynq.Handler) {
 	t.Helper()
 	if outbox == nil || handler == nil {

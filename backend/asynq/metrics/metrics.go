@@ -59,6 +59,10 @@ type QueueMetricsCollector struct {
 //
 // With a million tasks waiting in PostgreSQL and a full pool, a scrape takes about a second on two cores. To measure
 // that, run "go test -run '^$' -bench Scrape/full -waiting 1000000" in this package.
+//
+// If the collector can't read a queue within 5 seconds, it logs the error, leaves that queue out, and sets
+// waybill_asynq_up to 0. The memory usage only covers Redis, and asynq_queue_paused_total shows Asynq's own pause, not
+// that of "bridge pause".
 func NewQueueMetricsCollector(inspector *waybillasynq.Inspector) *QueueMetricsCollector {
 	if inspector == nil {
 		panic("metrics: the Inspector is nil: check the error of NewInspector")
