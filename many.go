@@ -39,6 +39,17 @@ const (
 //     fault, so that a brief outage doesn't fail it for good. That can take several minutes, or up to 32 backoffs.
 //   - Several bad events in a row look like an outage. The good events of their call then wait for a backoff, and later
 //     ones for up to 10 seconds. Use [Except] or [Permanent] if that can happen.
+//   - A timeout that you report with [Except] only counts once the event is alone, because another event may have used
+//     up the time.
+//   - If a middleware returns an error, an outer one can't swallow it until an event is alone. The events that you
+//     report with [Except] are still logged, and still reach the hooks and the trace.
+//   - You can change a receiver from [On] to OnMany while it has a backlog. The waiting deliveries then gather too,
+//     unless they have been queued before or the receiver is ordered.
+//
+// After a call has failed twice, Waybill tries its first event alone. Once that has shown that the destination works,
+// it halves the call until the bad event is alone, and for the next minute, that worker halves the key's failed calls
+// right away. No pause is longer than Backoff.Base, so set that below a second if your destination often fails at
+// random.
 //
 // A call that a busy destination refuses normally stays whole, so the requests that get through still carry many
 // events. If a pause of a second has been too short, the key pauses for two to ten seconds instead, and also before

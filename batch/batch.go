@@ -64,6 +64,9 @@ func Only(names ...string) Receivers { return Receivers{new(append([]string{}, n
 // The members are event ids that Fire has returned, in this transaction or in a committed one. You can also start with
 // none and call [Add] before you commit. A batch that is still empty at the commit ends right away.
 //
+// To catch the mistake of passing your own ids, Start and Add refuse an id above the highest that an event has ever
+// had. They can't check lower ones, because valid members may already have been deleted.
+//
 // The completion event can be anything that Fire accepts, with a payload of up to 1 MiB. If you pass a [waybill.Event]
 // without a payload, it gets the [Result] as JSON. Start calls its receivers' key and targets functions, as Fire would.
 // If an event with its name has its dedupe key when the batch ends, it isn't fired, and if another kind of event has that

@@ -36,6 +36,14 @@ type HandOverRequest struct {
 
 // HandOver changes which service a name belongs to, and returns how many waiting events and tasks it has passed on. Running
 // processes follow within half a minute. You can repeat it, for example if a transaction was open at the time.
+//
+// If you have mistyped As, repeat the request with the right name. After a queue's work has gone to a new name, any
+// tasks that the service enqueues under the old one wait too. If they are meant for the queue's owner, set As to the
+// queue's own name, which lets them through from then on.
+//
+// If only an API has had a service's new name so far, the renaming picks up its events of the past day. Repeat it
+// before you deploy the workers, in case a transaction was open. If the service's RabbitMQ messages have a receiver
+// such as waybill.rabbitmq@shop, repeat it after the deploy too.
 func HandOver(ctx context.Context, st store.Store, request HandOverRequest, action Action) (moved int, err error) {
 	defer setType(&err)
 	leave, err := joinTx(&ctx, &st)
