@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -63,6 +64,67 @@ func TestTypesThatWouldLoseAllTheirData(t *testing.T) {
 	_, err := reg.Plan(t.Context(), readOnly{cents: 1})
 	wantError(t, err, hidden)
 	wantError(t, decodeError[writeOnly](`{"cents":1}`), "none of the type's fields is exported")
+}
+
+type stamped struct {
+	time.Time
+	Cents int
+}
+
+func (s stamped) MarshalJSON() ([]byte, error) { return json.Marshal(payment{Cents: s.Cents}) }
+
+func TestTypesThatWouldLoseAField(t *testing.T) {
+	t.Parallel()
+	type line struct{ Prices map[string][]*private }
+	type cart struct{ Lines []line }
+	type bill struct{ line }
+	wantError(t, declareError[struct{ Amount private }](), "the field Amount would be empty")
+	wantError(t, declareError[cart](), "the field Lines.Prices would be empty")
+	wantError(t, declareError[bill](), "the field Prices would be empty")
+	wantError(t, declareError[struct{ Zone *time.Location }](), "the field Zone would be empty")
+	type dated struct {
+		time.Time
+		Cents int
+	}
+	type diary struct{ All []dated }
+	wantError(t, declareError[dated](), "the embedded Time would be encoded instead of the field Cents")
+	wantError(t, declareError[diary](), "the embedded Time would be encoded instead of the field All.Cents")
+
+	type tree struct{ Children []*tree }
+	for _, err := range []error{
+		declareError[tree](), declareError[stamped](), declareError[struct{ Set map[string]struct{} }](),
+		declareError[struct{ At time.Time }](), declareError[struct{ Ping *ping }](), declareError[struct{ Cause error }](),
+		declareError[struct{ Link url.URL }](), // nobody could tag its field User
+		declareError[struct {
+			In  readOnly
+			Out writeOnly
+		}](),
+		declareError[struct {
+			Amount private `json:"-"`
+			ID     int
+		}](),
+	} {
+		wantError(t, err)
+	}
+}
+
+func TestASecondOptionsIsRefused(t *testing.T) {
+	t.Parallel()
+	run, one := func(context.Context, payment) error { return nil }, waybill.Options{}
+	for _, declare := range []func(*waybill.Registry){
+		func(reg *waybill.Registry) {
+			waybill.Declare[ping](reg, "ping", waybill.EventOptions{}, waybill.EventOptions{})
+		},
+		func(reg *waybill.Registry) { waybill.On(reg, "book", run, one, one) },
+		func(reg *waybill.Registry) {
+			waybill.OnMany(reg, "book", func(context.Context, []payment) error { return nil }, one, one)
+		},
+	} {
+		reg := waybill.NewRegistry("shop")
+		waybill.Declare[payment](reg, "paid")
+		declare(reg)
+		wantError(t, reg.Err(), "pass at most one")
+	}
 }
 
 func decodeError[T any](text string) error {

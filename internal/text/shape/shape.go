@@ -89,7 +89,7 @@ func (s *shape) isHidden() bool { return s.private && len(s.names) == 0 }
 
 // CannotEncode reports whether t has data, and json.Marshal would write none of it.
 func CannotEncode(t reflect.Type) bool {
-	return shapeOf(t).isHidden() && !has[json.Marshaler](t) && !has[encoding.TextMarshaler](t)
+	return shapeOf(t).isHidden() && !encodesItself(t)
 }
 
 // CannotDecode reports whether t has data, and json.Unmarshal would set none of it.
