@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/internal/text/visible"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -60,6 +62,36 @@ func TestCommitOfAReceiverWritesNothing(t *testing.T) {
 		deliverOne(t, db.Open(reg), "a")
 		db.Exec("CREATE TABLE stock ()")
 	})
+}
+
+// Another attempt would repeat what the receiver has committed. That isn't so if it returns an error after a rollback.
+func TestAReceiverThatEndsItsTransactionIsNotRetried(t *testing.T) {
+	t.Parallel()
+	rollBack := func(a anyTx) error { return errors.Join(a.tx.(*sql.Tx).Rollback(), errors.New("out of stock")) }
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		db.Exec("CREATE TABLE bookings (id integer)")
+		ends := map[string]func(anyTx) error{"commit": anyTx.commit, "statement": statement("COMMIT"), "rollback": rollBack}
+		if db.Name == "mysql" {
+			ends["ddl"] = statement("CREATE TABLE staging (id integer)")
+		}
+		reg := waybill.NewRegistry("shop")
+		for name, end := range ends {
+			reg.Add(waybill.Receiver{Key: name, Event: name, TxType: "*sql.Tx", RunTx: func(_ context.Context, tx any, _ *waybill.Delivery) error {
+				return then(statement("INSERT INTO bookings VALUES (1)"), end)(anyTx{T: t, tx: tx})
+			}})
+		}
+		st := db.Open(reg)
+		for name := range ends {
+			got := deliverOne(t, st, name)
+			if name == "rollback" {
+				if got.Status != waybill.Pending {
+					t.Errorf("after a rollback and an error, the delivery is %s", got.Status)
+				}
+			} else if got.Status != waybill.Failed || !strings.Contains(visible.Error(got.LastError), "its writes may be saved") {
+				t.Errorf("%s: the delivery is %s, with the error %q", name, got.Status, got.LastError)
+			}
+		}
+	}, stores.Options{Shared: true})
 }
 
 // deliverOne fires an event, and runs the receiver of the same name once.

@@ -72,6 +72,10 @@ const (
 // StoppedError is the only trace of a run that its worker's stop has interrupted, because the history doesn't get it.
 const StoppedError = "its worker stopped, and the run didn't finish within --drain"
 
+// EndedTxError is the failure of an OnTx run that a retry could repeat.
+const EndedTxError = "the receiver has ended its own transaction, so its writes may be saved: " +
+	"remove its commit, rollback or DDL statement, return the error of each statement, and check before you retry"
+
 // Forever is the Timeout and the GiveUpAfter of an Asynq Outbox's receiver, so that a task's own options are the
 // only limits. It is part of the digest of a process.
 const Forever = 100 * 365 * 24 * time.Hour

@@ -28,6 +28,7 @@ var phrases = `(?:` + strings.Join([]string{
 	// Workers and relays.
 	`not run`, `panic`, `runtime error`, `cancelled by the receiver`,
 	`(?:deferred for|snoozed for|retry after) ` + duration, stored.Expired + duration + ` after it became due`,
+	stored.EndedTxError,
 	stored.StoppedError, `its worker died during its last run`, `the receiver's timeout is over`, `the worker is stopping`,
 	`the lease is over: declare a longer lease or timeout`, `an operator has cancelled the delivery`,
 	`the receiver did not return within ` + duration + ` after its context ended(?:, and \d+ of its runs are hanging)?`,
