@@ -67,7 +67,7 @@ const (
 // length of its lease, and unless the receiver is ordered, the others don't wait for it. With the quarantine, a trial
 // only ever has one event.
 func OnMany[T any](reg *Registry, key string, run func(ctx context.Context, events []T) error, opts ...Options) {
-	options := option(opts)
+	options := option(reg, key, opts)
 	options.MaxEvents = cmp.Or(options.MaxEvents, defaultMaxEvents)
 	receiver := manyReceiver[T]{reg: reg, run: run, ordered: options.Flow != nil && options.Flow.Ordered}
 	reg.addTyped(reflect.TypeFor[T](), Receiver{Key: key, Options: options, Run: receiver.call, takesMany: true})

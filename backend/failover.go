@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/optional"
 	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 )
@@ -41,10 +42,12 @@ const (
 // runs itself. Without backend.Depther in the first queue, only a failed Enqueue shows that
 // it does not work. A queue with backend.Limiter cannot be one of the two. If River is the first
 // queue, relays claim and enqueue in two transactions instead of one.
+//
+// It panics if you pass more than one FailoverOptions.
 func Failover(first, second TaskBackend, opts ...FailoverOptions) TaskBackend {
-	var options FailoverOptions
-	if len(opts) > 0 {
-		options = opts[0]
+	options, err := optional.One(opts)
+	if err != nil {
+		panic(err)
 	}
 	if options.Limit <= 0 {
 		options.Limit = time.Second

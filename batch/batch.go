@@ -23,6 +23,7 @@ import (
 	"fmt"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/optional"
 	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/store"
 )
@@ -82,9 +83,9 @@ func Only(names ...string) Receivers { return Receivers{new(append([]string{}, n
 // receiver, the event goes to the new one. If there still isn't a suitable relay after 15 minutes, any relay ends the
 // batch, and the status reports that no process can run the delivery.
 func Start(ctx context.Context, st store.Store, tx waybill.Tx, then any, members []int64, opts ...Options) (int64, error) {
-	var options Options
-	if len(opts) > 0 {
-		options = opts[0]
+	options, err := optional.One(opts)
+	if err != nil {
+		return 0, fmt.Errorf("start a batch: %w", err)
 	}
 	request := batches.Request{
 		Name: options.Name, WaitForFailed: options.WaitForFailed, Nested: options.Nested, Then: then, Members: members,

@@ -44,6 +44,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/base/optional"
 )
 
 // Backend is a connection to RabbitMQ. All queues share one connection for publishing and
@@ -81,9 +82,9 @@ func Open(url string, opts ...Options) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	var options Options
-	if len(opts) > 0 {
-		options = opts[0]
+	options, err := optional.One(opts)
+	if err != nil {
+		return nil, err
 	}
 	b := &Backend{
 		dialer: &dialer{nodes: nodes}, log: cmp.Or(options.Logger, slog.Default()).With("backend", "amqp"),

@@ -16,6 +16,7 @@ import (
 
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
+	"github.com/waybill-go/waybill/internal/base/optional"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
 )
 
@@ -92,14 +93,14 @@ func NewFromRedisClient(client redis.UniversalClient, opts ...Options) (*Backend
 }
 
 func newBackend(c redisClient, opts []Options) (*Backend, error) {
-	options := optional(opts)
+	options, err := optional.One(opts)
 	b := &Backend{
 		client:        c.client,
 		opened:        c.opened,
 		checkInterval: options.CheckInterval,
 		log:           cmp.Or(options.Logger, slog.Default()).With("backend", "asynq"),
 	}
-	if err := errors.Join(checkTimeouts(b.client), layout.Verify()); err != nil {
+	if err := errors.Join(err, checkTimeouts(b.client), layout.Verify()); err != nil {
 		b.Close()
 		return nil, fmt.Errorf("asynq: %w", err)
 	}
@@ -126,14 +127,6 @@ func (b *Backend) Close() error {
 	case <-time.After(requestTimeout):
 		return fmt.Errorf("asynq: close the connections: no answer within %s, they end with their read timeout", requestTimeout)
 	}
-}
-
-// optional returns the options that a caller has passed, or the zero value.
-func optional[T any](opts []T) (options T) {
-	if len(opts) > 0 {
-		return opts[0]
-	}
-	return options
 }
 
 // prefixed adds the name of the package to an error that is not nil.

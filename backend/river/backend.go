@@ -32,6 +32,7 @@ import (
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/base/optional"
 	"github.com/waybill-go/waybill/internal/storage/extraconn"
 )
 
@@ -77,16 +78,15 @@ func Open(ctx context.Context, pool *pgxpool.Pool, opts ...Options) (*Backend, e
 }
 
 func newBackend(ctx context.Context, pool *pgxpool.Pool, opts []Options) (*Backend, error) {
-	var options Options
-	if len(opts) > 0 {
-		options = opts[0]
+	options, err := optional.One(opts)
+	if err != nil {
+		return nil, err
 	}
 	b := &Backend{
 		pool: pool, server: pool.Config().ConnConfig, driver: riverpgxv5.New(pool), schema: options.Schema,
 		log: cmp.Or(options.Logger, slog.Default()).With("backend", "river"), closeTimeout: closeTimeout,
 	}
 	if b.schema == "" {
-		var err error
 		if b.schema, err = findSchema(ctx, pool); err != nil {
 			return nil, fmt.Errorf("open River in %s: %w", b.place(), err)
 		}

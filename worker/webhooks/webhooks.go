@@ -29,6 +29,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/optional"
 	"github.com/waybill-go/waybill/worker/internal/post"
 )
 
@@ -117,9 +118,10 @@ func On[T any](
 	lookup func(ctx context.Context, id string) (Endpoint, error),
 	opts ...Options,
 ) {
-	var options Options
-	if len(opts) > 0 {
-		options = opts[0]
+	options, err := optional.One(opts)
+	if err != nil { // only the registry can report that, and it has the same rule
+		waybill.OnEach[T](reg, key, nil, nil, make([]waybill.Options, len(opts))...)
+		return
 	}
 	options = options.withDefaults()
 	transport := post.Guarded(options.checkAddress, options.Proxy, options.Timeout)

@@ -41,17 +41,6 @@ func (o Options) WithDefaults() (Options, error) {
 	}, nil
 }
 
-// Optional returns the options that a program has passed as the last argument, or the zero value.
-func Optional[T any](given []T) (options T, err error) {
-	switch len(given) {
-	case 0:
-		return options, nil
-	case 1:
-		return given[0], nil
-	}
-	return options, errors.New("pass at most one Options")
-}
-
 // CheckRegistry returns why a store cannot use a registry.
 func CheckRegistry(reg *waybill.Registry) error {
 	if reg == nil {
