@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
@@ -70,6 +71,9 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 		h = registrar.HandOver{DB: in.Tables().Searching()}
 		if h.Records, err = owners.Read(ctx, h.DB); err == nil {
 			err = request.apply(ctx, &h, running, append(h.Records.Services(), services...))
+		}
+		if err == nil && request.renamesService() && !request.Undo {
+			err = prune.Inherit(ctx, in, request.From, request.To)
 		}
 		return &recorded{Action: "hand-over", Filter: request, Events: int64(h.Moved)}, err
 	})

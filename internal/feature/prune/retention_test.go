@@ -312,3 +312,16 @@ func TestARelayOfTheLastReleaseCanComeBack(t *testing.T) {
 		s.want("after it has stopped again", "sql.60")
 	})
 }
+
+func TestARenamedServiceKeepsItsLongerTime(t *testing.T) {
+	eachShared(t, func(s shared) {
+		s.runAPrune(s.open("shop", 365*day))
+		if _, err := ops.HandOver(s.Context(), s.open("", 0), ops.HandOverRequest{From: "shop", To: "store"}, ops.Action{By: "ann"}); err != nil {
+			s.Fatal(err)
+		}
+		renamed := s.open("store", 0)
+		s.fire(renamed, 60, 400)
+		s.runAPrune(renamed)
+		s.want("after the renaming", "store.60")
+	})
+}
