@@ -165,17 +165,28 @@ func TestAScheduleFiresInOneService(t *testing.T) {
 	})
 }
 
-func TestARelayThatRunsOnceChangesNoRecord(t *testing.T) {
+// A service that cron starts has no other process that could withdraw what an earlier run has recorded.
+func TestARelayThatRunsOnceOnlyReplacesWhatNobodyDeclares(t *testing.T) {
 	inTown(t, func(w *town) {
-		w.start("shop", w.receiver("mail", waybill.Options{OnFailure: "mail.failed"})).stop()
-		for _, options := range []waybill.Options{{}, {OnFailure: "other"}} {
-			r, err := relay.New(relay.Config{Store: w.open("shop", w.receiver("mail", options)).Store, Backend: local.New()})
+		forgets := func(reg *waybill.Registry) { reg.SetRetention("order.placed", 0, waybill.WhenSettled) }
+		once := func(declarations ...declaration) {
+			r, err := relay.New(relay.Config{Store: w.open("shop", declarations...).Store, Backend: local.New()})
 			w.must(err)
-			time.Sleep(time.Minute)
+			time.Sleep(2 * time.Minute)
 			_, err = r.Once(w.Context(), 0)
 			w.must(err)
-			w.wantCount("declaration WHERE value LIKE '%mail.failed%'", 1)
 		}
+		const recorded = "declaration WHERE value LIKE '%mail.failed%' OR value LIKE '%settled%'"
+		service := w.start("shop", w.receiver("mail", waybill.Options{OnFailure: "mail.failed"}), forgets)
+		for _, options := range []waybill.Options{{}, {OnFailure: "other"}} {
+			once(w.receiver("mail", options))
+			w.wantCount(recorded, 2)
+		}
+		service.stop()
+		w.insert(1)
+		once(w.receiver("mail"))
+		w.wantCount(recorded, 0)
+		w.wantCount("event WHERE name = 'order.placed' AND keep_seconds IS NULL", 1)
 	})
 }
 
