@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -29,6 +30,9 @@ import (
 // lineKept is when a worker hands a message in the line to the operators, in case no Inbox runs any more.
 const lineKept = 24 * time.Hour
 
+// lineRechecks is how many messages behind a stuck one are tried again each second.
+const lineRechecks = 10
+
 // inboxLine is what a replica knows about the line.
 type inboxLine struct {
 	isOpen   bool    // it may have messages
@@ -37,8 +41,9 @@ type inboxLine struct {
 	hasGrown bool    // since events was read
 	err      error   // of the database, in the last step
 
-	good    int64 // the event of a message that could be fired
-	checked int64 // up to this event, the search for one has been in vain
+	good      int64 // the event of a message that could be fired
+	checked   int64 // up to this event, the search for one has been in vain
+	rechecked int64 // the same for the current repeat of that search, which finds those whose failure has passed
 }
 
 func (m *inboxMessage) isInLine() bool { return m.shelf == forLine }
@@ -255,7 +260,8 @@ func (r *inboxRun) giveUpIfDue(ctx context.Context, event *waybill.Event, fault 
 	return true, nil
 }
 
-// findGood looks for a message after an event that could be fired. It tries each one only once.
+// findGood looks for a message after an event that could be fired. It tries all new ones, but only a few of those that
+// have failed before, because a line can be long.
 func (r *inboxRun) findGood(ctx context.Context, after int64) (err error) {
 	l := &r.line
 	l.checked = max(l.checked, after)
@@ -269,27 +275,39 @@ func (r *inboxRun) findGood(ctx context.Context, after int64) (err error) {
 		}
 		l.events, l.hasGrown = all, false
 	}
-	for page := 2; ctx.Err() == nil; page = min(4*page, inboxMessages) { // usually the very next one is good
-		next, _ := slices.BinarySearch(l.events, l.checked+1)
-		if next == len(l.events) {
-			break
-		}
-		events, through, err := r.load(ctx, l.events[next:min(len(l.events), next+page)])
-		if err != nil {
-			return err
-		}
-		for _, event := range events {
-			if isGood, err := r.isGood(ctx, event); isGood || err != nil {
-				if isGood {
-					l.good = event.ID
-				}
-				return err
-			}
-			l.checked = event.ID
-		}
-		l.checked = through
+	goesOn := func(from int64) bool {
+		return err == nil && ctx.Err() == nil && l.good <= after && len(l.events) > 0 && from < l.events[len(l.events)-1]
 	}
-	return ctx.Err()
+	for page := 2; goesOn(l.checked); page = min(4*page, inboxMessages) { // usually the very next one is good
+		l.checked, err = r.searchPage(ctx, l.checked, page)
+	}
+	if !goesOn(l.rechecked) || l.rechecked < after {
+		l.rechecked = after
+	}
+	if goesOn(l.rechecked) {
+		l.rechecked, err = r.searchPage(ctx, l.rechecked, lineRechecks)
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+// searchPage tries up to size messages after an event until one is good, and returns the event of the last bad one.
+func (r *inboxRun) searchPage(ctx context.Context, after int64, size int) (checked int64, err error) {
+	l := &r.line
+	next, _ := slices.BinarySearch(l.events, after+1)
+	events, through, err := r.load(ctx, l.events[next:min(len(l.events), next+size)])
+	if err != nil {
+		return after, err
+	}
+	for _, event := range events {
+		if isGood, err := r.isGood(ctx, event); isGood || err != nil {
+			if isGood {
+				l.good = event.ID
+			}
+			return after, err
+		}
+		after = event.ID
+	}
+	return through, nil
 }
 
 // isGood returns an error if the database can't tell.

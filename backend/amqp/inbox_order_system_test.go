@@ -185,6 +185,19 @@ func TestAReleaseThatFailsForAllMessagesLosesNoPlace(t *testing.T) {
 	b.wantOrders(span(1, 250)...)
 }
 
+func TestJunkDoesNotHoldUpAMessageWhoseFailureHasPassed(t *testing.T) {
+	b := postgresBilling(t)
+	var failures atomic.Int64
+	b.start(b.orderedInbox(b.open(inOrder), 0, func(message amqp091.Delivery) (any, error) {
+		if message.MessageId == "1" || failures.Add(1) <= 5 {
+			return nil, errors.New("not now")
+		}
+		return toOrder(message)
+	}).Run)
+	b.publish("orders", orderMessages(1, 2)...)
+	b.wantOrders(2)
+}
+
 func TestAnOvertakenMessageOnlyRunsIfItIsRetried(t *testing.T) {
 	onEachBilling(t, func(b *billing) {
 		var isFixed atomic.Bool
