@@ -61,6 +61,11 @@ const (
 	RabbitMQOutbox = OwnPrefix + "rabbitmq"
 )
 
+// RabbitMQLane is the lane of the RabbitMQ Outbox. A publisher of 0.14.0 leaves its messages to any older worker of that
+// lane. So one that only publishes its own service's messages writes RabbitMQLaneApart into its heartbeat instead, which
+// the stores read as RabbitMQLane.
+const RabbitMQLane, RabbitMQLaneApart = "rabbitmq", "rabbitmq@apart"
+
 // Operators recognize a recorded RabbitMQ message by these headers of its event. An empty value has no header.
 const (
 	ExchangeHeader    = "exchange"
