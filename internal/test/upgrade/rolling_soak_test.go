@@ -198,12 +198,18 @@ func (b *testBundle) awaitOrders(more int) {
 	poll.Until(b, "more orders are delivered", func() bool { return b.orders(delivered) >= want })
 }
 
-func (b *testBundle) stop(p *process.Process) {
+func (b *testBundle) terminate(p *process.Process) {
 	b.Helper()
 	p.Signal(syscall.SIGTERM)
 	if !p.Wait(time.Minute) || p.Status() != 0 {
 		b.Fatalf("the shop failed: %s", p.Log())
 	}
+}
+
+// stop terminates a shop, and checks the time of its slowest Fire.
+func (b *testBundle) stop(p *process.Process) {
+	b.Helper()
+	b.terminate(p)
 	slowest, err := time.ParseDuration(p.Output())
 	b.must(err)
 	b.Logf("slowest Fire: %s", slowest)
