@@ -27,12 +27,17 @@ type commandLine struct{ page, old, upgraded string }
 
 var (
 	codeBlock   = regexp.MustCompile("(?ms)^```(?:console|sh)?\n.*?^```$|^(?:    [^\n]*\n)+")
-	inCodeBlock = regexp.MustCompile(`(?m)^ *(?:\$ )?(?:\./)?((?:bridge|worker) [^#|&>\n\x60]*)(?:$|[#|&>])`)
+	inCodeBlock = regexp.MustCompile(`(?m)(?:^ *(?:\$ )?(?:\./)?|; do |\$\()((?:bridge|worker) [^#|&>;)\n\x60]*)(?:$|[#|&>;)])`)
 	inProse     = regexp.MustCompile("`((?:bridge|worker)\\s[^`#|&>]*)`")
 	inUnit      = regexp.MustCompile(`(?m)^ExecStart=\S*/(.*)`)
+	inCrontab   = regexp.MustCompile(`exec \S*/(bridge [^>\n]*)`)
+	inManifest  = regexp.MustCompile(`(?:command: \[|test: \[CMD, )((?:bridge|worker), .*)\]`)
+
+	// asBridge rewrites the calls of programs that get bridge's commands from cli.Main, and fills in a loop's variable.
+	asBridge = strings.NewReplacer("bin/shopctl ", "bridge ", "go run . ", "bridge ", "$n;", "0;")
 )
 
-// commandLines returns the distinct commands of the manual and of the systemd units.
+// commandLines returns the distinct commands of the manual and of the files in deploy.
 func (b *testBundle) commandLines(t *testing.T) (lines []commandLine) {
 	t.Helper()
 	pages := map[string]string{} // by line
@@ -42,11 +47,19 @@ func (b *testBundle) commandLines(t *testing.T) (lines []commandLine) {
 		}
 	}
 	for page, text := range b.pages {
-		collect(page, strings.Join(codeBlock.FindAllString(text, -1), "\n"), inCodeBlock)
+		collect(page, asBridge.Replace(strings.Join(codeBlock.FindAllString(text, -1), "\n")), inCodeBlock)
 		collect(page, text, inProse)
 	}
 	for unit, text := range filesIn(t, b.old, "deploy", ".service") {
 		collect(unit, strings.ReplaceAll(text, "%i", "default"), inUnit)
+	}
+	for crontab, text := range filesIn(t, b.old, "deploy", ".cron") {
+		collect(crontab, text, inCrontab)
+	}
+	for manifest, text := range filesIn(t, b.old, "deploy", ".yaml") {
+		for _, found := range inManifest.FindAllStringSubmatch(text, -1) {
+			pages[strings.ReplaceAll(found[1], ", ", " ")] = manifest
+		}
 	}
 	for _, line := range slices.Sorted(maps.Keys(pages)) {
 		lines = append(lines, commandLine{pages[line], line, b.steps.apply(line)})
@@ -55,7 +68,7 @@ func (b *testBundle) commandLines(t *testing.T) (lines []commandLine) {
 }
 
 // runCommands runs each line with the checkout, in its own copy of a small shop. Some lines can't succeed there, because
-// they name an id or an Asynq queue that the shop lacks, or are only the start of a command. The last release says which
+// they name an id that the shop lacks, or are only the start of a command. The last release says which
 // those are, so a line that fails has to fail in the same way with that release.
 func (b *testBundle) runCommands(t *testing.T, lines []commandLine) {
 	redis := services.OwnRedis(t).URL
@@ -67,6 +80,9 @@ func (b *testBundle) runCommands(t *testing.T, lines []commandLine) {
 	}
 	old.mustRun(t, "bridge fire --file orders.jsonl")
 	old.mustRun(t, "bridge relay --once --backend local:")
+	const outboxes = "internal/test/upgradesteps/testdata/outboxes"
+	old.programs["outboxes"] = release.Build(t, release.Last, outboxes, outboxes)
+	old.mustRun(t, "outboxes redis://localhost amqp://localhost") // run replaces the addresses
 
 	current := installation{programs: build(t, release.Checkout), shop: old.copy(t).shop, redis: redis}
 	write(t, current.shop, "receivers.yaml", b.steps.applyToReceivers(read(t, old.shop, "receivers.yaml")))

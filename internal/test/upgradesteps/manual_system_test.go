@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -50,7 +51,7 @@ func TestManualOfTheLastRelease(t *testing.T) {
 		}
 	}
 	code, names := b.blocks(t, "go", b.steps.apply), b.steps.apply(read(t, b.old, "internal/test/manual/testdata/names.go"))
-	receivers := b.blocks(t, "yaml", b.steps.applyToReceivers)
+	receivers := append(b.blocks(t, "yaml", b.steps.applyToReceivers), b.deployedReceivers(t)...)
 	commands := b.commandLines(t)
 	for _, text := range b.steps.unmatched() {
 		t.Errorf("this step in CHANGELOG.md matches nothing in the last release's manual and examples: correct it, "+
@@ -81,6 +82,24 @@ func (b *testBundle) blocks(t *testing.T, language string, upgrade func(string) 
 		blocks[i].Text = upgrade(blocks[i].Text)
 	}
 	return blocks
+}
+
+// inConfigMap matches the indented text of a receivers file in a manifest for Kubernetes.
+var inConfigMap = regexp.MustCompile(`(?m)^  receivers\.yaml: \|\n((?:    .*\n)+)`)
+
+// deployedReceivers returns the receivers files in the last release's folder deploy, after the upgrade steps.
+func (b *testBundle) deployedReceivers(t *testing.T) []snippets.Block {
+	t.Helper()
+	const file, manifest = "deploy/receivers.yaml", "deploy/kubernetes.yaml"
+	found := inConfigMap.FindStringSubmatch(read(t, b.old, manifest))
+	if found == nil {
+		t.Fatalf("%s of the last release doesn't have a receivers file: correct inConfigMap", manifest)
+	}
+	unindented := regexp.MustCompile(`(?m)^    `).ReplaceAllString(found[1], "")
+	return []snippets.Block{
+		{Page: file, Line: 1, Text: b.steps.applyToReceivers(read(t, b.old, file))},
+		{Page: manifest, Line: 1, Text: b.steps.applyToReceivers(unindented)},
+	}
 }
 
 // compileExamples compiles the files in place of the checkout's examples. It doesn't link them, which would take much

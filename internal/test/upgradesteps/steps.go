@@ -1,9 +1,9 @@
 // Package upgradesteps checks that a program that follows the manual of the last release still works, once its author
 // has taken the upgrade steps in CHANGELOG.md.
 //
-// The test takes that release's examples, and the Go blocks, receivers files and command lines of its manual, from git.
-// It applies the steps to them, and then builds, loads or runs them with the checkout. So a change that breaks one of
-// them fails until the changelog has a step that repairs it. A step that matches nothing fails too.
+// The test takes that release's examples, and the Go blocks, receivers files and command lines of its manual and of its
+// folder deploy, from git. It applies the steps to them, and then builds, loads or runs them with the checkout. So a change
+// that breaks one of them fails until the changelog has a step that repairs it. A step that matches nothing fails too.
 //
 // The steps are the blocks of the language "diff" above the last release's section of the changelog. Users read the
 // same blocks, so explain each one in the text around it. An empty line separates the steps of a block, and they are
