@@ -169,7 +169,9 @@ func (b *testBundle) load(format any) *testBundle {
 
 func (b *testBundle) migrate() (changed bool) {
 	b.Helper()
-	changed, err := wire.Migrate(b.Context(), b.options)
+	options := b.options
+	options.Keep = 0 // as in `bridge migrate`; SQLite opens the store to migrate it, and would record the time
+	changed, err := wire.Migrate(b.Context(), options)
 	b.must(err)
 	return changed
 }

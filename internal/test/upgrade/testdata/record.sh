@@ -15,6 +15,7 @@
 #   ./record.sh format8 73bd5ca2 format2/main.go format7-432d472f/parcels.go format8/nested.go
 #   ./record.sh format9 cfb68188 format2/main.go format9/outcomes.go
 #   ./record.sh format10 ff3a025f format2/main.go format10/keys.go
+#   ./record.sh format11 8632ceaf format11/main.go format11/declarations.go
 #
 # With format2/mysql.go, it records only MySQL, and needs the client mariadb.
 #
@@ -23,6 +24,7 @@
 #   ./record.sh format8 73bd5ca2 format2/main.go format2/mysql.go format7-432d472f/parcels.go format8/nested.go
 #   ./record.sh format9 cfb68188 format2/main.go format2/mysql.go format9/outcomes.go
 #   ./record.sh format10 ff3a025f format2/main.go format2/mysql.go format10/keys.go
+#   ./record.sh format11 8632ceaf format11/main.go format2/mysql.go format11/declarations.go
 set -euo pipefail
 folder=$(cd "$(dirname "${BASH_SOURCE[0]}")/$1" && pwd)
 tree=$(mktemp -d)

@@ -48,6 +48,9 @@ func fillAll(open opener) {
 	}
 }
 
+// newRegistry is for mysql.go, which also runs with format11/main.go.
+func newRegistry() *waybill.Registry { return waybill.NewRegistry() }
+
 // registry has one receiver for each state of a delivery.
 func registry() *waybill.Registry {
 	reg := waybill.NewRegistry()

@@ -53,7 +53,7 @@ func recordMySQL() {
 
 // fillOddBytes has keys that a collation finds equal, and text that a character set or the type JSON would change.
 func fillOddBytes(open opener) {
-	reg := waybill.NewRegistry()
+	reg := newRegistry()
 	reg.Add(waybill.Receiver{
 		Key: "odd", Event: "odd", Run: func(context.Context, *waybill.Delivery) error { return nil },
 		Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
