@@ -70,6 +70,7 @@ func Only(names ...string) Receivers { return Receivers{new(append([]string{}, n
 //
 // The completion event can be anything that Fire accepts, with a payload of up to 1 MiB. If you pass a [waybill.Event]
 // without a payload, it gets the [Result] as JSON. Start calls its receivers' key and targets functions, as Fire would.
+// A function that returns no targets is asked again when the batch ends.
 // If an event with its name has its dedupe key when the batch ends, it isn't fired, and if another kind of event has that
 // key, the batch can't end. If a unique key is in use, only that delivery is left out.
 // If you wrap the store in your own type, its FireAll gets the event as a [waybill.Plan].
