@@ -3,6 +3,7 @@ package asynq_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 
 	hibiken "github.com/hibiken/asynq"
@@ -42,4 +43,15 @@ func TestOnRunsAHandlerForAnEvent(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})
+}
+
+func TestOnRefusesASecondOptions(t *testing.T) {
+	t.Parallel()
+	defer func() {
+		if got := fmt.Sprint(recover()); !strings.Contains(got, `"mail"`) || !strings.Contains(got, "pass at most one") {
+			t.Errorf("On panicked with %s, want the receiver and the cause", got)
+		}
+	}()
+	handler := func(context.Context, *hibiken.Task) error { return nil }
+	asynq.On(waybill.NewRegistry("shop"), "order.placed", "mail", handler, waybill.Options{}, waybill.Options{})
 }
