@@ -5,7 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5"
+
+	"github.com/waybill-go/waybill"
 )
 
 type OrderPlaced struct{ Email string }
@@ -15,12 +16,12 @@ func (all *Tenants) PlaceOrder(ctx context.Context, tenant, email string) error 
 	if t == nil {
 		return fmt.Errorf("tenant %s isn't available", tenant)
 	}
-	return pgx.BeginFunc(ctx, t.Pool, func(tx pgx.Tx) error {
-		// Save the order here.
-		if _, err := t.Store.Fire(ctx, tx, OrderPlaced{Email: email}); err != nil {
+	return t.DB.InTx(ctx, func(ctx context.Context) error {
+		// Save the order here, through t.DB.
+		if _, err := t.Store.Fire(ctx, waybill.TxFrom(ctx), OrderPlaced{Email: email}); err != nil {
 			return err
 		}
-		_, err := t.Outbox.Enqueue(ctx, tx, asynq.NewTask("email:receipt", []byte(email)), asynq.Queue(t.Queue))
+		_, err := t.Outbox.EnqueueContext(ctx, asynq.NewTask("email:receipt", []byte(email)), asynq.Queue(t.Queue))
 		return err
 	})
 }

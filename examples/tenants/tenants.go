@@ -21,7 +21,7 @@ import (
 type Tenant struct {
 	Name   string
 	Queue  string // the Asynq queue for its tasks
-	Pool   *pgxpool.Pool
+	DB     *postgres.DB
 	Store  *postgres.Store
 	Outbox *waybillasynq.Outbox
 }
@@ -63,14 +63,15 @@ func (all *Tenants) Start(name, databaseURL string) (stop func()) {
 func (all *Tenants) serve(ctx context.Context, name, databaseURL string, started chan<- struct{}) (err error) {
 	log := slog.With("tenant", name)
 	namespace := "tenant_" + name
-	t := &Tenant{Name: name, Queue: namespace}
-	if t.Pool, err = pgxpool.New(ctx, databaseURL); err != nil {
+	pool, err := pgxpool.New(ctx, databaseURL)
+	if err != nil {
 		return err
 	}
-	defer t.Pool.Close()
+	defer pool.Close()
+	t := &Tenant{Name: name, Queue: namespace, DB: postgres.NewDB(pool)}
 	reg := waybill.NewRegistry("shop")
 	handler := all.Setup(t, reg)
-	if t.Store, err = postgres.New(t.Pool, reg, postgres.Options{Namespace: namespace, Logger: log}); err != nil {
+	if t.Store, err = postgres.New(pool, reg, postgres.Options{Namespace: namespace, Logger: log}); err != nil {
 		return err
 	}
 	queue, err := waybillasynq.NewFromRedisClient(all.Redis, waybillasynq.Options{Logger: log})

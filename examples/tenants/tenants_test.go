@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/hibiken/asynq"
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/redis/go-redis/v9"
 
@@ -132,14 +131,14 @@ func TestTenantsComeAndGo(t *testing.T) {
 	task := asynq.NewTask("email:receipt", []byte("cy@acme"))
 	for what, mistake := range map[string]func() error{
 		"an event in another tenant's transaction": func() error {
-			return pgx.BeginFunc(t.Context(), second.Pool, func(tx pgx.Tx) error {
-				_, err := first.Store.Fire(t.Context(), tx, OrderPlaced{"cy@acme"})
+			return second.DB.InTx(t.Context(), func(ctx context.Context) error {
+				_, err := first.Store.Fire(ctx, waybill.TxFrom(ctx), OrderPlaced{"cy@acme"})
 				return err
 			})
 		},
-		"a task in another tenant's transaction": func() error { return enqueue(t, second.Pool, first, task, asynq.Queue(first.Queue)) },
-		"a task for another tenant's queue":      func() error { return enqueue(t, first.Pool, first, task, asynq.Queue(second.Queue)) },
-		"a task without a queue":                 func() error { return enqueue(t, first.Pool, first, task) },
+		"a task in another tenant's transaction": func() error { return enqueue(t, second.DB, first, task, asynq.Queue(first.Queue)) },
+		"a task for another tenant's queue":      func() error { return enqueue(t, first.DB, first, task, asynq.Queue(second.Queue)) },
+		"a task without a queue":                 func() error { return enqueue(t, first.DB, first, task) },
 	} {
 		if mistake() == nil {
 			t.Errorf("%s was accepted", what)
@@ -156,9 +155,9 @@ func TestTenantsComeAndGo(t *testing.T) {
 	b.order("eve", "acme", "globex")
 }
 
-func enqueue(t *testing.T, pool *pgxpool.Pool, tenant *Tenant, task *asynq.Task, opts ...asynq.Option) error {
-	return pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
-		_, err := tenant.Outbox.Enqueue(t.Context(), tx, task, opts...)
+func enqueue(t *testing.T, db *postgres.DB, tenant *Tenant, task *asynq.Task, opts ...asynq.Option) error {
+	return db.InTx(t.Context(), func(ctx context.Context) error {
+		_, err := tenant.Outbox.EnqueueContext(ctx, task, opts...)
 		return err
 	})
 }

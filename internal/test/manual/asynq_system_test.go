@@ -96,18 +96,18 @@ func TestOnlyTheLastCommittedReminderRuns(t *testing.T) {
 		ran = append(ran, task.Type())
 		return nil
 	}))
-	moveReminder := func(tx pgx.Tx, task *asynq.Task, id string, at time.Time) error {
-		err := inspector.DeleteTaskTx(ctx, tx, "default", id)
+	moveReminder := func(ctx context.Context, task *asynq.Task, id string, at time.Time) error {
+		err := inspector.DeleteTaskTx(ctx, waybill.TxFrom(ctx), "default", id)
 		if err != nil && !errors.Is(err, asynq.ErrTaskNotFound) && !errors.Is(err, asynq.ErrQueueNotFound) {
 			return err
 		}
-		_, err = outbox.Enqueue(ctx, tx, task, asynq.TaskID(id), asynq.ProcessAt(at))
+		_, err = outbox.EnqueueContext(ctx, task, asynq.TaskID(id), asynq.ProcessAt(at))
 		return err
 	}
 	move := func(name string, end func(pgx.Tx, context.Context) error) {
 		tx, err := outer.Begin(ctx)
 		noError(t, err)
-		noError(t, moveReminder(tx, asynq.NewTask(name, nil), "reminder-7", time.Now().Add(time.Hour)))
+		noError(t, moveReminder(waybill.WithTx(ctx, tx), asynq.NewTask(name, nil), "reminder-7", time.Now().Add(time.Hour)))
 		noError(t, end(tx, ctx))
 	}
 

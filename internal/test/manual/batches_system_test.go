@@ -26,20 +26,22 @@ import (
 type PhotoAdded struct{ Album, Photo int64 }
 type AlbumResized struct{ Album int64 }
 
-func addAlbum(ctx context.Context, st *postgres.Store, tx pgx.Tx, album int64, photos ...int64) error {
+func addAlbum(ctx context.Context, db *postgres.DB, st *postgres.Store, album int64, photos ...int64) error {
 	var events []any
 	for _, photo := range photos {
 		events = append(events, PhotoAdded{Album: album, Photo: photo})
 	}
-	members, err := st.FireAll(waybill.WithTx(ctx, tx), events...)
-	if err != nil {
+	return db.InTx(ctx, func(ctx context.Context) error {
+		members, err := st.FireAll(ctx, events...)
+		if err != nil {
+			return err
+		}
+		_, err = batch.Start(ctx, st, waybill.TxFrom(ctx), AlbumResized{Album: album}, members, batch.Options{
+			Name:      fmt.Sprint("album ", album),
+			Receivers: batch.Only("photo.resize"),
+		})
 		return err
-	}
-	_, err = batch.Start(ctx, st, tx, AlbumResized{Album: album}, members, batch.Options{
-		Name:      fmt.Sprint("album ", album),
-		Receivers: batch.Only("photo.resize"),
 	})
-	return err
 }
 
 type publishFunc = func(ctx context.Context, album int64, missing []string) error
@@ -131,8 +133,9 @@ func testAlbum(t *testing.T, pool *pgxpool.Pool) {
 		return nil
 	})
 	st, tx := waybilltest.Postgres(t, pool, reg)
+	ctx := waybill.WithTx(t.Context(), tx) // InTx joins the test's transaction
 
-	if err := addAlbum(t.Context(), st, tx, 1, 7); err != nil {
+	if err := addAlbum(ctx, postgres.NewDB(pool), st, 1, 7); err != nil {
 		t.Fatal(err)
 	}
 	waybilltest.Deliver(t, st)
@@ -190,8 +193,9 @@ func TestAlbumIsPublishedAfterAnOutage(t *testing.T) {
 	reg := waybill.NewRegistry("shop")
 	resize := func(context.Context, PhotoAdded) error { return nil }
 	declareAlbums(reg, resize, func(context.Context, int64, []string) error { return ran.add("publish") })
-	st, tx := waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)
-	noError(t, addAlbum(t.Context(), st, tx, 1, 7, 8))
+	pool := stores.Postgres(t).Pool
+	st, tx := waybilltest.Postgres(t, pool, reg)
+	noError(t, addAlbum(waybill.WithTx(t.Context(), tx), postgres.NewDB(pool), st, 1, 7, 8))
 	ran.deliver(t, st, "publish later publish")
 }
 
@@ -203,8 +207,9 @@ func TestAlbumMentionsCancelledPhotos(t *testing.T) {
 		missing = photos
 		return nil
 	})
-	st, tx := waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)
-	noError(t, addAlbum(t.Context(), st, tx, 1, 7, 8))
+	pool := stores.Postgres(t).Pool
+	st, tx := waybilltest.Postgres(t, pool, reg)
+	noError(t, addAlbum(waybill.WithTx(t.Context(), tx), postgres.NewDB(pool), st, 1, 7, 8))
 	_, _, err := ops.Cancel(t.Context(), st, store.Filter{Receiver: "photo.resize"}, ops.Action{By: "ann"})
 	noError(t, err)
 	waybilltest.Deliver(t, st)

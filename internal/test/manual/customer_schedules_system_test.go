@@ -43,14 +43,14 @@ func declareReports(reg *waybill.Registry, outbox *waybillasynq.Outbox) {
 	})
 }
 
-func saveSettings(ctx context.Context, st *postgres.Store, tx pgx.Tx, customer, cron, zone string) error {
+func saveSettings(ctx context.Context, st *postgres.Store, customer, cron, zone string) error {
 	if cron == "" {
-		return schedule.Delete(ctx, st, tx, "report", customer)
+		return schedule.Delete(ctx, st, waybill.TxFrom(ctx), "report", customer)
 	}
 	if !strings.Contains(cron, "@every") || strings.Contains(cron, "from") { // only an interval with a start has a zone
 		cron = "CRON_TZ=" + zone + " " + cron
 	}
-	return schedule.Set(ctx, st, tx, "report", customer, cron)
+	return schedule.Set(ctx, st, waybill.TxFrom(ctx), "report", customer, cron)
 }
 
 // repeatCron takes the date and time that the customer has entered for the first report.
@@ -74,15 +74,15 @@ func nightlyCron(customer string) string {
 	return fmt.Sprintf("@every 1d from 2020-01-01 %02d:%02d", 3+minutes/60, minutes%60)
 }
 
-func moveSchedules(ctx context.Context, st *postgres.Store, pool *pgxpool.Pool, customers []string) (failed error) {
+func moveSchedules(ctx context.Context, db *postgres.DB, st *postgres.Store, customers []string) (failed error) {
 	for _, customer := range customers {
-		err := pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		err := db.InTx(ctx, func(ctx context.Context) error {
 			var cron, zone string // the lock keeps this from overwriting a newer edit
-			row := tx.QueryRow(ctx, `SELECT cron, zone FROM settings WHERE customer = $1 FOR UPDATE`, customer)
+			row := db.QueryRow(ctx, `SELECT cron, zone FROM settings WHERE customer = $1 FOR UPDATE`, customer)
 			if err := row.Scan(&cron, &zone); err != nil {
 				return err
 			}
-			return saveSettings(ctx, st, tx, customer, cron, zone)
+			return saveSettings(ctx, st, customer, cron, zone)
 		})
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("customer %s: %w", customer, err))
@@ -127,7 +127,7 @@ func TestExamplesOfCustomerSchedules(t *testing.T) {
 		('gone', ' @every 24h', 'UTC'), ('off', '', 'UTC'), ('typo', '0 6 * * *', 'Asia/Tokio')`)
 	must(err)
 	for range 2 {
-		err := moveSchedules(ctx, st, pool, []string{"typo", "acme", "gone", "off"})
+		err := moveSchedules(ctx, postgres.NewDB(pool), st, []string{"typo", "acme", "gone", "off"})
 		if !errors.Is(err, schedule.ErrInvalid) || strings.Count(err.Error(), "customer ") != 1 {
 			t.Errorf("the move returns %v, want only the typo", err)
 		}
@@ -167,7 +167,7 @@ func TestExampleOfARepeatForm(t *testing.T) {
 				cron, err := repeatCron(repeat, first)
 				noError(t, err)
 				cron = strings.Replace(cron, "7d from ", "7d from", 1) // a typo that Waybill accepts must keep its zone
-				noError(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return saveSettings(ctx, st, tx, repeat, cron, "Europe/Berlin") }))
+				noError(t, postgres.NewDB(pool).InTx(ctx, func(ctx context.Context) error { return saveSettings(ctx, st, repeat, cron, "Europe/Berlin") }))
 			}
 			waybilltest.Advance(t, st, 12*time.Hour)
 			waybilltest.Deliver(t, st)
@@ -210,14 +210,14 @@ func TestCustomerWhoSignsUpAgainGetsReports(t *testing.T) {
 		waybilltest.Use(t, st)
 		_, err = pool.Exec(ctx, `CREATE TABLE settings (customer text)`)
 		noError(t, err)
-		noError(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return saveSettings(ctx, st, tx, "acme", "0 6 * * *", "UTC") }))
+		noError(t, postgres.NewDB(pool).InTx(ctx, func(ctx context.Context) error { return saveSettings(ctx, st, "acme", "0 6 * * *", "UTC") }))
 		_, err = st.FireNow(ctx, ReportDue{Customer: "acme"})
 		noError(t, err)
 
 		signup, err := pool.Begin(ctx)
 		noError(t, err)
 		_, err = signup.Exec(ctx, `INSERT INTO settings VALUES ('acme')`)
-		noError(t, errors.Join(err, saveSettings(ctx, st, signup, "acme", "0 9 * * *", "UTC")))
+		noError(t, errors.Join(err, saveSettings(waybill.WithTx(ctx, signup), st, "acme", "0 9 * * *", "UTC")))
 		committed := make(chan error, 1)
 		time.AfterFunc(time.Second, func() { committed <- signup.Commit(ctx) })
 		waybilltest.Deliver(t, st)
@@ -246,7 +246,7 @@ func TestExamplesOfPeriodicTasks(t *testing.T) {
 		ran[fmt.Sprintf("%s(%s)", task.Type(), task.Payload())]++
 		return nil
 	}))
-	noError(t, saveSettings(t.Context(), st, tx, "ann", "0 6 * * *", "Asia/Tokyo"))
+	noError(t, saveSettings(waybill.WithTx(t.Context(), tx), st, "ann", "0 6 * * *", "Asia/Tokyo"))
 
 	for range 2 {
 		waybilltest.Advance(t, st, 24*time.Hour)

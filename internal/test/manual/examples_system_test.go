@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
@@ -29,7 +28,7 @@ type OrderPlaced struct {
 func sendReceipt(context.Context, OrderPlaced) error  { return nil }
 func sendReminder(context.Context, OrderPlaced) error { return nil }
 
-func saveOrder(context.Context, pgx.Tx, OrderPlaced) error { return nil }
+func saveOrder(context.Context, *postgres.DB, OrderPlaced) error { return nil }
 
 func firingExample(ctx context.Context, pool *pgxpool.Pool) error {
 	reg := waybill.NewRegistry("shop")
@@ -39,12 +38,13 @@ func firingExample(ctx context.Context, pool *pgxpool.Pool) error {
 	if err != nil {
 		return err
 	}
-	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+	db := postgres.NewDB(pool)
+	return db.InTx(ctx, func(ctx context.Context) error {
 		order := OrderPlaced{ID: 7}
-		if err := saveOrder(ctx, tx, order); err != nil {
+		if err := saveOrder(ctx, db, order); err != nil {
 			return err
 		}
-		_, err := st.Fire(ctx, tx, order)
+		_, err := st.Fire(ctx, waybill.TxFrom(ctx), order)
 		return err
 	})
 }
@@ -58,14 +58,18 @@ func schedulingExample(ctx context.Context, pool *pgxpool.Pool) error {
 	if err != nil {
 		return err
 	}
-	event, err := st.FireNow(ctx, OrderPlaced{ID: 7}) // keep this id with the order
+	eventID, err := st.FireNow(ctx, OrderPlaced{ID: 7})
 	if err != nil {
 		return err
 	}
-	// Later, in the transaction of the payment:
-	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
-		reminder := store.Filter{Events: []int64{event}, Receiver: "mail.reminder"}
-		_, _, err := ops.Cancel(waybill.WithTx(ctx, tx), st, reminder, ops.Action{By: "shop", Reason: "paid"})
+	return markPaid(ctx, postgres.NewDB(pool), st, eventID)
+}
+
+func markPaid(ctx context.Context, db *postgres.DB, st *postgres.Store, eventID int64) error {
+	return db.InTx(ctx, func(ctx context.Context) error {
+		// Save the payment here.
+		reminder := store.Filter{Events: []int64{eventID}, Receiver: "mail.reminder"}
+		_, _, err := ops.Cancel(ctx, st, reminder, ops.Action{By: "shop", Reason: "paid"})
 		return err
 	})
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
@@ -26,16 +25,16 @@ type Reading struct {
 	Value  float64
 }
 
-func declareReadings(reg *waybill.Registry, pool *pgxpool.Pool) {
+func declareReadings(reg *waybill.Registry, db *postgres.DB) {
 	waybill.Declare[Reading](reg, "reading.taken")
 	waybill.OnMany(reg, "readings.save", func(ctx context.Context, readings []Reading) error {
 		deliveries := waybill.DeliveriesFrom(ctx)
 		failed := map[int]error{}
-		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		return db.InTx(ctx, func(ctx context.Context) error {
 			for i, r := range readings {
-				// This is a savepoint, so a row that PostgreSQL refuses doesn't abort the transaction.
-				failed[i] = pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error {
-					_, err := tx.Exec(ctx, `INSERT INTO reading VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING`,
+				// A nested InTx is a savepoint, so a row that PostgreSQL refuses doesn't abort the transaction.
+				failed[i] = db.InTx(ctx, func(ctx context.Context) error {
+					_, err := db.Exec(ctx, `INSERT INTO reading VALUES ($1, $2, $3) ON CONFLICT (id) DO NOTHING`,
 						deliveries[i].IdempotencyKey(), r.Sensor, r.Value)
 					return err
 				})
@@ -56,7 +55,7 @@ func TestCommitBeforeExcept(t *testing.T) {
 		t.Fatal(err)
 	}
 	reg := waybill.NewRegistry("shop")
-	declareReadings(reg, pool)
+	declareReadings(reg, postgres.NewDB(pool))
 	st := waybilltest.SQLite(t, reg)
 	if _, err := st.FireAll(t.Context(), Reading{"a", 1}, Reading{"b", -1}, Reading{"c", 1}, Reading{"c", 2}); err != nil {
 		t.Fatal(err)
@@ -79,7 +78,7 @@ func TestACommitThatFailsAfterExceptFailsTheCall(t *testing.T) {
 		CREATE TABLE reading (id uuid PRIMARY KEY, sensor text REFERENCES sensor INITIALLY DEFERRED, value float8 CHECK (value >= 0))`)
 	noError(t, err)
 	reg := waybill.NewRegistry("shop")
-	declareReadings(reg, pool)
+	declareReadings(reg, postgres.NewDB(pool))
 	for i, err := range waybilltest.RunMany(t, reg, "readings.save", Reading{"unknown", 1}, Reading{"unknown", -1}) {
 		if refusal, ok := errors.AsType[*pgconn.PgError](err); !ok || refusal.ConstraintName != "reading_sensor_fkey" {
 			t.Errorf("reading %d has the error %v, want that of the commit", i, err)
@@ -96,7 +95,7 @@ func TestReadingsAreSavedOnceAfterALostConnection(t *testing.T) {
 			CHECK (CASE nextval('inserts') WHEN 2 THEN pg_terminate_backend(pg_backend_pid()) ELSE true END))`)
 	noError(t, err)
 	reg := waybill.NewRegistry("shop")
-	declareReadings(reg, pool)
+	declareReadings(reg, postgres.NewDB(pool))
 	st := waybilltest.SQLite(t, reg)
 	_, err = st.FireAll(t.Context(), Reading{"a", 1}, Reading{"b", 1}, Reading{"c", 1})
 	noError(t, err)
@@ -118,9 +117,9 @@ func TestReadingsAreSavedOnceAfterALostConnection(t *testing.T) {
 	expect("abc")
 }
 
-func addImages(ctx context.Context, st store.Store, tx pgx.Tx, imagesOf [][]int64) error {
+func addImages(ctx context.Context, st store.Store, imagesOf [][]int64) error {
 	for i, d := range waybill.DeliveriesFrom(ctx) {
-		if err := batch.AddToCurrent(d.Context(ctx, nil), st, tx, imagesOf[i]...); err != nil {
+		if err := batch.AddToCurrent(d.Context(ctx, nil), st, waybill.TxFrom(ctx), imagesOf[i]...); err != nil {
 			return err
 		}
 	}
@@ -148,7 +147,7 @@ func TestImagesJoinTheBatchOfTheirEvent(t *testing.T) {
 				imagesOf[i] = append(imagesOf[i], image)
 			}
 		}
-		return addImages(ctx, st, tx, imagesOf)
+		return addImages(waybill.WithTx(ctx, tx), st, imagesOf)
 	})
 	waybill.On(reg, "file.copy", func(context.Context, FileDue) error { return nil })
 	st, tx = waybilltest.Postgres(t, stores.Postgres(t).Pool, reg)

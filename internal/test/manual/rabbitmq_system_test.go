@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill"
@@ -17,15 +16,13 @@ import (
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
-func publishAt(
-	ctx context.Context, st *postgres.Store, tx pgx.Tx, outbox *waybillamqp.Outbox, msg amqp091.Publishing, at time.Time,
-) error {
+func publishAt(ctx context.Context, st *postgres.Store, outbox *waybillamqp.Outbox, msg amqp091.Publishing, at time.Time) error {
 	event, err := outbox.Event("orders", "order.reminder", true, msg) // true makes it mandatory
 	if err != nil {
 		return err
 	}
 	event.DueAt = at
-	_, err = st.Fire(ctx, tx, event)
+	_, err = st.Fire(ctx, waybill.TxFrom(ctx), event)
 	return err
 }
 
@@ -41,8 +38,8 @@ func TestExampleOfADelayedMessage(t *testing.T) {
 	outbox, err := waybillamqp.NewOutbox(st, url, waybillamqp.OutboxOptions{Logger: silent})
 	noError(t, err)
 	publish := func(id string, at time.Time) {
-		noError(t, pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
-			return publishAt(t.Context(), st, tx, outbox, amqp091.Publishing{MessageId: id}, at)
+		noError(t, postgres.NewDB(pool).InTx(t.Context(), func(ctx context.Context) error {
+			return publishAt(ctx, st, outbox, amqp091.Publishing{MessageId: id}, at)
 		}))
 	}
 	soon := time.Now().Add(2 * time.Second)

@@ -40,22 +40,22 @@ func runOutbox(outbox *waybillamqp.Outbox) error {
 	return outbox.Run(ctx)
 }
 
-func moveOldRows(ctx context.Context, pool *pgxpool.Pool, outbox *waybillamqp.Outbox, idOf func(string) string) error {
+func moveOldRows(ctx context.Context, db *postgres.DB, outbox *waybillamqp.Outbox, idOf func(string) string) error {
 	const take = `WITH moved AS (DELETE FROM outbox WHERE sent_at IS NULL RETURNING *)
 		SELECT id::text, routing_key, body FROM moved ORDER BY moved.id`
 	type row struct {
 		ID, Key string
 		Body    []byte
 	}
-	return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
-		rows, _ := tx.Query(ctx, take) // CollectRows returns the error
+	return db.InTx(ctx, func(ctx context.Context) error {
+		rows, _ := db.Query(ctx, take) // CollectRows returns the error
 		unsent, err := pgx.CollectRows(rows, pgx.RowToStructByPos[row])
 		if err != nil {
 			return err
 		}
 		for _, old := range unsent {
 			message := amqp091.Publishing{MessageId: idOf(old.ID), ContentType: "application/json", Body: old.Body}
-			if err := outbox.Publish(ctx, tx, "orders", old.Key, false, false, message); err != nil {
+			if err := outbox.PublishWithContext(ctx, "orders", old.Key, false, false, message); err != nil {
 				return err
 			}
 		}
@@ -109,7 +109,7 @@ func TestOldRowsOfTwoServices(t *testing.T) {
 					check(channel.Publish("orders", "order.placed", false, false, sent))
 				}
 				outbox := must(waybillamqp.NewOutbox(st, broker))
-				check(moveOldRows(ctx, pool, outbox, c.idOf))
+				check(moveOldRows(ctx, postgres.NewDB(pool), outbox, c.idOf))
 				running.Go(func() { _ = outbox.Run(ctx) })
 				poll.Until(t, "the rows are published", func() (done bool) {
 					check(pool.QueryRow(ctx, "SELECT count(*) = 0 FROM waybill.delivery").Scan(&done))
@@ -195,12 +195,12 @@ func TestReplaceOwnTable(t *testing.T) {
 	proxy, toBroker := countingProxy(t, broker)
 	pool, outbox := open(database+"&pool_max_conns=1&application_name=web", proxy)
 	must(db.Exec("INSERT INTO outbox (id, routing_key, body) VALUES (13, repeat('k', 256), '13')"))
-	if moveOldRows(ctx, pool, outbox, rowID) == nil || count("outbox") != 13 || count("waybill.delivery") != 0 {
+	if moveOldRows(ctx, postgres.NewDB(pool), outbox, rowID) == nil || count("outbox") != 13 || count("waybill.delivery") != 0 {
 		t.Fatal("a row that Publish refuses must leave both tables as they were")
 	}
 	must(db.Exec("DELETE FROM outbox WHERE id = 13"))
 	for range 2 { // the second call finds nothing
-		check(moveOldRows(ctx, pool, outbox, rowID))
+		check(moveOldRows(ctx, postgres.NewDB(pool), outbox, rowID))
 	}
 	if unsent, moved := count("outbox WHERE sent_at IS NULL"), count("waybill.delivery"); unsent != 0 || moved != 10 {
 		t.Fatalf("%d rows are left and %d are moved, want 0 and 10", unsent, moved)

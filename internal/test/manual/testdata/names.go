@@ -77,30 +77,19 @@ type OrderPlaced struct {
 	Customer, Email, SKU string
 }
 
-type (
-	ReceiptArgs   struct{ OrderID int64 }
-	WarehouseArgs struct{ OrderID int64 }
-)
-
 type mailer struct{ sent []string }
 
 func (*mailer) Send(ctx context.Context, to string, idempotencyKey string) error
 
 var (
 	ctx   context.Context
-	tx    pgx.Tx
-	id    int64
 	st    *postgres.Store
 	path  string
-	db    *sql.DB
 	pool  *pgxpool.Pool
 	reg   *waybill.Registry
 	mail  *mailer
 	order OrderPlaced
 
-	jobs interface {
-		InsertTx(context.Context, pgx.Tx, any, any) (any, error)
-	}
 	outbox    *waybillasynq.Outbox
 	inspector *waybillasynq.Inspector
 	client    *asynq.Client
@@ -109,7 +98,6 @@ var (
 )
 
 func currentAdmin(*http.Request) (name string, isAdmin bool)
-func handleReceipt(context.Context, *asynq.Task) error
 func sendReceipt(context.Context, OrderPlaced) error
 func sendCode(context.Context, OrderPlaced) error
 func sendReminder(context.Context, OrderPlaced) error
@@ -119,6 +107,6 @@ func sendWebhook(ctx context.Context, event OrderPlaced, target string) error
 func subscribers(context.Context, OrderPlaced) ([]waybill.Target, error)
 func newMux() *asynq.ServeMux
 func signUp(*testing.T, waybillasynq.Client)
-func saveOrder(context.Context, pgx.Tx, OrderPlaced) error
+func saveOrder(context.Context, *postgres.DB, OrderPlaced) error
 func receivers(*mailer) *waybill.Registry
 func checkOut(*testing.T, store.Store, int)
