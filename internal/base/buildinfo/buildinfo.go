@@ -15,7 +15,7 @@ const module = "github.com/waybill-go/waybill"
 
 // Release is the number of the newest release in CHANGELOG.md. It is a constant, because Go derives
 // versions only from tags, and most commits have none. cmd/dist.sh reads this line.
-const Release = "0.14.0"
+const Release = "0.15.0"
 
 // Info describes a program. Commit and Date are empty if Go did not record them, for example
 // after `go run`, or after `go install` of a tag.
