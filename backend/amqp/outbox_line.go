@@ -81,10 +81,21 @@ func (l *line) reason() string {
 type lines struct {
 	byRoute map[routeID]*line
 	scopes  map[routeID]scope // of each exchange that has shown that headers may matter
+	missed  map[routeID]int64 // the last delivery that has found each exchange missing
 	tendAt  time.Time         // the earliest of any line
 }
 
-func newLines() lines { return lines{byRoute: map[routeID]*line{}, scopes: map[routeID]scope{}} }
+func newLines() lines {
+	return lines{byRoute: map[routeID]*line{}, scopes: map[routeID]scope{}, missed: map[routeID]int64{}}
+}
+
+func (ls *lines) noteMissing(a address, id int64) {
+	ls.missed[a[byExchange]] = max(ls.missed[a[byExchange]], id)
+}
+
+func (ls *lines) hasWaitedForExchange(d *delivery) bool {
+	return len(ls.missed) > 0 && d.ID <= ls.missed[d.address()[byExchange]]
+}
 
 func (ls *lines) routeOf(d *delivery) routeID {
 	a := d.address()
@@ -308,6 +319,7 @@ func (s *sender) rebuildLines() error {
 		exchange, route := w.address[byExchange], w.address[byKey]
 		if missing[exchange] {
 			route = exchange
+			s.lines.noteMissing(w.address, w.id)
 		}
 		l := s.lines.add(route, w.id, w.address)
 		l.pause, l.needsTrials = longestRouteWait, named[exchange] && !missing[exchange]

@@ -469,3 +469,43 @@ func TestOutboxSeparatesTheRoutesOfAnExchangeThatWasMissing(t *testing.T) {
 	wantNoError(s, s.channel.QueueBind("mails", "mails", "late", false, nil))
 	s.wantNumbers(0, 10)
 }
+
+// An operator creates the exchange, and only binds its queue after the Outbox has tried again.
+func TestOutboxDoesNotCancelMessagesThatHaveWaitedForTheirExchange(t *testing.T) {
+	t.Parallel()
+	for name, restarts := range map[string]bool{"same publisher": false, "another publisher": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			onEachStore(t, func(s *shop) {
+				wantCount := func(status waybill.Status, n int) {
+					s.Helper()
+					s.settled()
+					rows, err := s.store.Deliveries(s.Context(), store.Filter{Status: status})
+					if err != nil || len(rows) != n {
+						s.Fatalf("%d messages are %s, want %d: %v", len(rows), status, n, err)
+					}
+				}
+				s.neverGiveUp()
+				stop := s.run(s.Outbox)
+				s.publishNumbers("late", "mails", false, 0, 10)
+				s.awaitTried(10)
+				if restarts {
+					stop()
+				}
+				wantNoError(s, s.channel.ExchangeDeclare("late", "direct", true, false, false, false, nil))
+				if restarts {
+					s.run(s.newOutbox(s.open()))
+				}
+				wantCount(waybill.Failed, 10)
+				s.publishNumbers("late", "unread", false, 10, 12)
+				wantCount(waybill.Cancelled, 2)
+
+				s.consumeMails()
+				wantNoError(s, s.channel.QueueBind("mails", "mails", "late", false, nil))
+				_, err := s.store.Retry(s.Context(), store.Filter{Status: waybill.Failed})
+				wantNoError(s, err)
+				s.wantNumbers(0, 10)
+			})
+		})
+	}
+}
