@@ -243,6 +243,9 @@ func (r *inboxRun) giveUpIfDue(ctx context.Context, event *waybill.Event, fault 
 	if !isLocked(fault) {
 		err = r.findGood(ctx, event.ID)
 	}
+	if !isLocked(fault) && err == nil && r.line.good > event.ID {
+		err = r.confirmGood(ctx)
+	}
 	if isLocked(fault) || err != nil || r.line.good <= event.ID {
 		r.reportStuck(event.ID, fault)
 		return false, err
@@ -266,7 +269,7 @@ func (r *inboxRun) findGood(ctx context.Context, after int64) (err error) {
 	l := &r.line
 	l.checked = max(l.checked, after)
 	if l.good > after {
-		return r.probe(ctx)
+		return nil
 	}
 	if l.checked >= l.events[len(l.events)-1] && l.hasGrown {
 		all, err := r.waitingEvents(ctx, nil)
@@ -288,6 +291,20 @@ func (r *inboxRun) findGood(ctx context.Context, after int64) (err error) {
 		l.rechecked, err = r.searchPage(ctx, l.rechecked, lineRechecks)
 	}
 	return cmp.Or(err, ctx.Err())
+}
+
+// confirmGood forgets the good message if it fails now. Otherwise one lucky call during an outage would make the Inbox
+// give up on all messages before it.
+func (r *inboxRun) confirmGood(ctx context.Context) error {
+	isGood := false
+	events, _, err := r.load(ctx, []int64{r.line.good})
+	if err == nil && len(events) == 1 {
+		isGood, err = r.isGood(ctx, events[0])
+	}
+	if err == nil && !isGood {
+		r.line.good = 0
+	}
+	return err
 }
 
 // searchPage tries up to size messages after an event until one is good, and returns the event of the last bad one.
