@@ -73,6 +73,19 @@ type stamped struct {
 
 func (s stamped) MarshalJSON() ([]byte, error) { return json.Marshal(payment{Cents: s.Cents}) }
 
+// day has its own encoding, which is that of its embedded time for the zero value.
+type day struct {
+	time.Time
+	Format struct{ IsShort bool }
+}
+
+func (d day) MarshalJSON() ([]byte, error) {
+	if d.Format.IsShort {
+		return json.Marshal(d.Time.Format(time.DateOnly))
+	}
+	return d.Time.MarshalJSON()
+}
+
 func TestTypesThatWouldLoseAField(t *testing.T) {
 	t.Parallel()
 	type line struct{ Prices map[string][]*private }
@@ -89,11 +102,17 @@ func TestTypesThatWouldLoseAField(t *testing.T) {
 	type diary struct{ All []dated }
 	wantError(t, declareError[dated](), "the embedded Time would be encoded instead of the field Cents")
 	wantError(t, declareError[diary](), "the embedded Time would be encoded instead of the field All.Cents")
+	type pointed struct {
+		*time.Time
+		ID int
+	}
+	wantError(t, declareError[pointed](), "the embedded Time would be encoded instead of the field ID")
 
 	type tree struct{ Children []*tree }
 	for _, err := range []error{
 		declareError[tree](), declareError[stamped](), declareError[struct{ Set map[string]struct{} }](),
 		declareError[struct{ At time.Time }](), declareError[struct{ Ping *ping }](), declareError[struct{ Cause error }](),
+		declareError[day](),
 		declareError[struct{ Link url.URL }](), // nobody could tag its field User
 		declareError[struct {
 			In  readOnly

@@ -88,7 +88,7 @@ func checkPromoted(t reflect.Type, path string) error {
 	var embedded, hidden string
 	for field := range t.Fields() {
 		switch inner := pointedTo(field.Type); {
-		case field.Anonymous && encodesItself(inner) && encodeAlike(t, inner):
+		case field.Anonymous && encodesItself(inner) && encodeAlike(t, field):
 			embedded = field.Name
 		case field.IsExported() && field.Tag.Get("json") != "-" && field.Type.Size() > 0:
 			hidden = field.Name
@@ -101,10 +101,47 @@ func checkPromoted(t reflect.Type, path string) error {
 		`or tag the others json:"-" if receivers don't need them`, embedded, path, hidden)
 }
 
-// encodeAlike compares the zero values, because reflection doesn't tell an inherited method from a type's own.
-func encodeAlike(outer, inner reflect.Type) (isAlike bool) {
+// encodeAlike reports whether a struct is encoded like its embedded field, although its other fields have values.
+// Reflection doesn't tell an inherited method from a type's own.
+func encodeAlike(outer reflect.Type, embedded reflect.StructField) (isAlike bool) {
 	defer panics.Catch(new(error))
-	a, errA := json.Marshal(reflect.New(outer).Interface())
-	b, errB := json.Marshal(reflect.New(inner).Interface())
+	whole, part := reflect.New(outer), reflect.New(pointedTo(embedded.Type))
+	fill(whole.Elem(), filledLevels)
+	if field := whole.Elem().FieldByIndex(embedded.Index); !field.CanSet() {
+		fill(part.Elem(), filledLevels-1)
+	} else if field.SetZero(); field.Kind() == reflect.Pointer {
+		field.Set(part)
+	}
+	a, errA := json.Marshal(whole.Interface())
+	b, errB := json.Marshal(part.Interface())
 	return errA == nil && errB == nil && bytes.Equal(a, b)
+}
+
+const filledLevels = 4 // a type can contain itself
+
+// fill gives the exported parts of v values that aren't zero.
+func fill(v reflect.Value, levels int) {
+	switch {
+	case levels == 0:
+	case v.Kind() == reflect.Struct:
+		for _, field := range v.Fields() {
+			fill(field, levels-1)
+		}
+	case !v.CanSet():
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem(), levels-1)
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0), levels-1)
+	case v.Kind() == reflect.Map:
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(reflect.Zero(v.Type().Key()), reflect.Zero(v.Type().Elem()))
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.Kind() == reflect.String:
+		v.SetString("a")
+	case v.CanInt(), v.CanUint(), v.CanFloat(), v.Kind() == reflect.Interface && v.NumMethod() == 0:
+		v.Set(reflect.ValueOf(1).Convert(v.Type()))
+	}
 }
