@@ -165,6 +165,21 @@ func TestAScheduleFiresInOneService(t *testing.T) {
 	})
 }
 
+func TestARelayThatRunsOnceKeepsTheLongRetentionOfAnotherRun(t *testing.T) {
+	inTown(t, func(w *town) {
+		const year = 365 * 24 * time.Hour
+		for _, run := range []struct{ declares, want time.Duration }{{year, year}, {0, year}, {time.Hour, time.Hour}, {0, 0}} {
+			keeps := func(reg *waybill.Registry) { reg.SetRetention("order.placed", run.declares, "") }
+			r, err := relay.New(relay.Config{Store: w.open("shop", w.receiver("mail"), keeps).Store, Backend: local.New()})
+			w.must(err)
+			time.Sleep(2 * time.Minute)
+			_, err = r.Once(w.Context(), 0)
+			w.must(err)
+			w.wantCount(fmt.Sprintf("declaration WHERE value = '%s'", owners.Encode(owners.Retention{Keep: run.want})), 1)
+		}
+	})
+}
+
 // A service that cron starts has no other process that could withdraw what an earlier run has recorded.
 func TestARelayThatRunsOnceOnlyReplacesWhatNobodyDeclares(t *testing.T) {
 	inTown(t, func(w *town) {
