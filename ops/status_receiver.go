@@ -2,6 +2,7 @@ package ops
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
@@ -98,7 +99,11 @@ func receiverOf(state *read.State, r *read.Receiver, outlook problem.Outlook) *R
 		},
 	}
 	lastHour := state.Outcomes(r, read.TallySpan)
-	shown.ExpiredLastHour, shown.CancelledLastHour = lastHour.ExpiredDeliveries, lastHour.Cancelled+lastHour.Withdrawn
+	shown.ExpiredLastHour, shown.CancelledLastHour = lastHour.ExpiredDeliveries, lastHour.Cancelled
+	isItsInbox := func(inbox read.Inbox) bool { return stored.InboxPrefix+inbox.Queue == r.Key }
+	if !slices.ContainsFunc(state.Inboxes, isItsInbox) { // an Inbox cancels its copy of each message that it has passed on
+		shown.CancelledLastHour += lastHour.Withdrawn
+	}
 	if !r.IsPaused() {
 		shown.Ready = r.Ready
 	}

@@ -179,7 +179,8 @@ func TestAReleaseThatFailsForAllMessagesLosesNoPlace(t *testing.T) {
 	b.publish("orders", orderMessages(1, 250)...)
 	stop := b.start(b.orderedInbox(b.open(inOrder), 0, func(amqp091.Delivery) (any, error) { return nil, errors.New("a bug") }).Run)
 	b.awaitCount(250, inLine)
-	b.wantProblem("keeps failing at the message in event", "bridge --namespace waybill show event")
+	b.wantProblem("keeps failing at the message in event", "--show-payload")
+	b.wantProblem("bridge --namespace waybill cancel --event", "bridge --namespace waybill show event")
 	stop()
 	b.start(b.orderedInbox(b.open(inOrder), 0, toOrder).Run)
 	b.wantOrders(span(1, 250)...)
@@ -196,6 +197,27 @@ func TestJunkDoesNotHoldUpAMessageWhoseFailureHasPassed(t *testing.T) {
 	}).Run)
 	b.publish("orders", orderMessages(1, 2)...)
 	b.wantOrders(2)
+}
+
+func TestOneLuckyCallDuringAnOutageOvertakesNothing(t *testing.T) {
+	b := postgresBilling(t)
+	var isOver, wasLucky atomic.Bool
+	var tries, callsSince atomic.Int64
+	b.publish("orders", orderMessages(1, 20)...)
+	b.start(b.orderedInbox(b.open(inOrder), 0, func(message amqp091.Delivery) (any, error) {
+		if wasLucky.Load() {
+			callsSince.Add(1)
+		}
+		if isOver.Load() || (message.MessageId == "10" && tries.Add(1) == 2 && !wasLucky.Swap(true)) {
+			return toOrder(message)
+		}
+		return nil, errors.New("the lookup is down")
+	}).Run)
+	poll.Until(b, "the Inbox has gone on after the lucky call", func() bool { return callsSince.Load() > 30 })
+	isOver.Store(true)
+	b.awaitCount(0, inLine)
+	b.awaitCount(0, "delivery WHERE status = 'failed'")
+	b.wantOrders(span(1, 20)...)
 }
 
 func TestAnOvertakenMessageOnlyRunsIfItIsRetried(t *testing.T) {

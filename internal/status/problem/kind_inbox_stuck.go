@@ -64,9 +64,9 @@ func failingInboxes(s *read.State) (found []Finding) {
 				What:    fmt.Sprintf("the inbox of queue %s keeps failing at the message in event %d", first.Queue, event),
 				Details: []string{phrase.Brief(reading[0].StuckError)},
 				Remedy: Remedy{
-					Advice: "If you deploy a fix, the waiting messages go on in order. If this one is junk, you can cancel its " +
-						"event. Look at it first:",
-					Command: fmt.Sprintf("bridge show event %d", event),
+					Advice: fmt.Sprintf("If you deploy a fix, the waiting messages go on in order. If this one is junk, run "+
+						"`bridge cancel --event %d`. Look at it first:", event),
+					Command: fmt.Sprintf("bridge show event %d --show-payload", event),
 				},
 			})
 		case len(reading) == 0 && len(troubled) > 0:

@@ -89,9 +89,12 @@ func unserved(s *read.State, open []*read.Receiver) (found []Finding) {
 }
 
 // startOutbox names no relay, because only the program that calls Outbox.Run can deliver what it has recorded.
-var startOutbox = Remedy{
-	Advice:  "Start the program that calls Outbox.Run. To see what is running:",
-	Command: command.Processes,
+func startOutbox(keys []string) Remedy {
+	advice := "Start the program that calls Outbox.Run."
+	if slices.ContainsFunc(keys, func(key string) bool { return stored.AsynqQueue(key) != "" }) {
+		advice += " If it is running, add the queue to the Queues of its asynq.Config."
+	}
+	return Remedy{Advice: advice + " To see what is running:", Command: command.Processes}
 }
 
 func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
@@ -108,7 +111,7 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	switch {
 	case l.ofOutbox:
 		what = phrase.NoOutbox(keys...)
-		remedy = startOutbox
+		remedy = startOutbox(keys)
 	case len(s.Processes) == 0:
 		what = "no relay or worker is running"
 		remedy.Command = command.Run
@@ -133,7 +136,7 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	}
 	program := ""
 	if len(s.Registry.Receivers("")) == 0 && !l.ofOutbox {
-		program = "The command below needs your receivers file or, for receivers in Go, your own program that calls cli.Main."
+		program = "The command below needs your receivers file. If your receivers are written in Go, start your own program instead."
 	}
 	since, deliveries, wait := wait(s, waiting...)
 	return Finding{
@@ -174,7 +177,7 @@ func undeclared(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	}
 	if l.ofOutbox {
 		found.What = phrase.NoOutbox(keys...) + ": " + wait
-		found.Remedy = startOutbox
+		found.Remedy = startOutbox(keys)
 	}
 	return found
 }
