@@ -325,12 +325,12 @@ func TestRunsOfTheirUsualLengthDontHang(t *testing.T) {
 	})
 }
 
-func TestStatusWithoutDeclarationsNamesCLIMain(t *testing.T) {
+func TestStatusWithoutDeclarationsPointsToTheUsersProgram(t *testing.T) {
 	t.Parallel()
 	statusTest(t, func(b *testBundle) {
 		b.fire(1)
 		b.minutes(1, processes()[2:], func() {})
-		lacks(b.T, b.problems(), "cli.Main")
-		contains(b.T, b.program(waybill.NewRegistry("shop")).problems(), "no relay is running", "cli.Main")
+		lacks(b.T, b.problems(), "start your own program")
+		contains(b.T, b.program(waybill.NewRegistry("shop")).problems(), "no relay is running", "start your own program")
 	})
 }
