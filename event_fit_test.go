@@ -86,6 +86,19 @@ func (d day) MarshalJSON() ([]byte, error) {
 	return d.Time.MarshalJSON()
 }
 
+// nullTime is the other way round.
+type nullTime struct {
+	time.Time
+	Valid bool
+}
+
+func (n nullTime) MarshalJSON() ([]byte, error) {
+	if !n.Valid {
+		return []byte("null"), nil
+	}
+	return n.Time.MarshalJSON()
+}
+
 func TestTypesThatWouldLoseAField(t *testing.T) {
 	t.Parallel()
 	type line struct{ Prices map[string][]*private }
@@ -112,7 +125,7 @@ func TestTypesThatWouldLoseAField(t *testing.T) {
 	for _, err := range []error{
 		declareError[tree](), declareError[stamped](), declareError[struct{ Set map[string]struct{} }](),
 		declareError[struct{ At time.Time }](), declareError[struct{ Ping *ping }](), declareError[struct{ Cause error }](),
-		declareError[day](),
+		declareError[day](), declareError[nullTime](),
 		declareError[struct{ Link url.URL }](), // nobody could tag its field User
 		declareError[struct {
 			In  readOnly

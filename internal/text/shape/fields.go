@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/waybill-go/waybill/internal/base/panics"
 )
@@ -88,7 +89,7 @@ func checkPromoted(t reflect.Type, path string) error {
 	var embedded, hidden string
 	for field := range t.Fields() {
 		switch inner := pointedTo(field.Type); {
-		case field.Anonymous && encodesItself(inner) && encodeAlike(t, field):
+		case field.Anonymous && encodesItself(inner) && encodeAlike(t, field, 0) && encodeAlike(t, field, filledLevels):
 			embedded = field.Name
 		case field.IsExported() && field.Tag.Get("json") != "-" && field.Type.Size() > 0:
 			hidden = field.Name
@@ -101,14 +102,14 @@ func checkPromoted(t reflect.Type, path string) error {
 		`or tag the others json:"-" if receivers don't need them`, embedded, path, hidden)
 }
 
-// encodeAlike reports whether a struct is encoded like its embedded field, although its other fields have values.
+// encodeAlike reports whether a struct is encoded like its embedded field, when its other fields are filled to some depth.
 // Reflection doesn't tell an inherited method from a type's own.
-func encodeAlike(outer reflect.Type, embedded reflect.StructField) (isAlike bool) {
+func encodeAlike(outer reflect.Type, embedded reflect.StructField, levels int) (isAlike bool) {
 	defer panics.Catch(new(error))
 	whole, part := reflect.New(outer), reflect.New(pointedTo(embedded.Type))
-	fill(whole.Elem(), filledLevels)
+	fill(whole.Elem(), levels)
 	if field := whole.Elem().FieldByIndex(embedded.Index); !field.CanSet() {
-		fill(part.Elem(), filledLevels-1)
+		fill(part.Elem(), max(levels-1, 0))
 	} else if field.SetZero(); field.Kind() == reflect.Pointer {
 		field.Set(part)
 	}
@@ -123,6 +124,8 @@ const filledLevels = 4 // a type can contain itself
 func fill(v reflect.Value, levels int) {
 	switch {
 	case levels == 0:
+	case v.CanSet() && v.Type() == reflect.TypeFor[time.Time]():
+		v.Set(reflect.ValueOf(time.Unix(1, 0).UTC()))
 	case v.Kind() == reflect.Struct:
 		for _, field := range v.Fields() {
 			fill(field, levels-1)
