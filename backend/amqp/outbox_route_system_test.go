@@ -509,3 +509,26 @@ func TestOutboxDoesNotCancelMessagesThatHaveWaitedForTheirExchange(t *testing.T)
 		})
 	}
 }
+
+// The publisher has already seen the exchange, so it only learns from the refused message that it is gone.
+func TestOutboxDoesNotCancelAMessageWhoseExchangeWasCreatedAgain(t *testing.T) {
+	t.Parallel()
+	onEachStore(t, func(s *shop) {
+		s.neverGiveUp()
+		s.store.Info().Registry.Receiver("waybill.rabbitmq").Backoff = waybill.Backoff{Base: time.Hour, Max: time.Hour}
+		declare := func() { wantNoError(s, s.channel.ExchangeDeclare("late", "direct", true, false, false, false, nil)) }
+		declare()
+		s.run(s.Outbox)
+		s.publishNumbers("late", "mails", false, 0, 1)
+		s.settled()
+		wantNoError(s, s.channel.ExchangeDelete("late", false, false))
+		s.publishNumbers("late", "mails", false, 1, 2)
+		s.awaitTried(2)
+		declare()
+		_, err := s.store.Retry(s.Context(), store.Filter{Status: waybill.Pending})
+		wantNoError(s, err)
+		if failed := s.settled(); len(failed) != 1 {
+			s.Errorf("%d messages have failed, want 1", len(failed))
+		}
+	})
+}
