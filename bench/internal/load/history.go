@@ -127,7 +127,7 @@ func (p *limitedPrune) Prune(ctx context.Context, request store.PruneRequest) (p
 	if p.deleted >= p.events {
 		return store.Pruned{}, nil
 	}
-	request.Keep = oldAge / 2
+	request.Keep, request.Keeps = oldAge/2, nil
 	if p.exactly {
 		request.Limit = p.events - p.deleted
 	}
