@@ -1,6 +1,9 @@
 package incidents
 
 import (
+	"time"
+
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/inboxes"
 	"github.com/waybill-go/waybill/internal/status/problem"
@@ -13,6 +16,14 @@ func runInbox(s *Shop, state store.InboxState) {
 	s.running = append(s.running, &store.Process{ID: "host:1:cc", Kind: "worker", Queue: &store.QueueState{Inbox: &state}})
 }
 
+// leaveLine lets the Inbox go on, as it does once the first message of its line is no longer waiting.
+func leaveLine(s *Shop) {
+	waiting, err := s.program.Deliveries(s.t.Context(), store.Filter{Events: []int64{1}, State: "scheduled"})
+	if s.must(err); len(waiting) == 0 {
+		redeploy(s)
+	}
+}
+
 var _ = register([]Incident{{
 	Kind: problem.InboxStuck, Cause: "a missing queue", setups: ordinary,
 	begin:  func(s *Shop) { runInbox(s, store.InboxState{Activity: inboxes.Failing, Error: "no such queue"}) },
@@ -21,12 +32,12 @@ var _ = register([]Incident{{
 }, {
 	Kind: problem.InboxStuck, Cause: "a message that keeps failing", setups: ordinary,
 	begin: func(s *Shop) {
-		s.fire(1)
-		s.Work()
+		_, err := s.program.FireAll(s.t.Context(), waybill.Envelope{Event: eventOf(s.Key), DueAt: s.now().Add(24 * time.Hour)})
+		s.must(err)
 		runInbox(s, store.InboxState{Activity: inboxes.Reading, StuckEvent: 1, StuckError: "it isn't an order"})
 	},
 	repair: redeploy,
-	Advice: []Advice{{Command: "show event", Shows: "NAME"}},
+	Advice: []Advice{{Command: "show event", Shows: "NAME"}, {Command: "cancel --event 1", Then: leaveLine}},
 }, {
 	Kind: problem.InboxStuck, Cause: "a message that is too large", setups: ordinary,
 	begin: func(s *Shop) {
