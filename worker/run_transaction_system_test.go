@@ -159,6 +159,9 @@ func testFaults(t *testing.T, db *stores.Database, txType string, open func(*way
 		if !strings.Contains(c.on, db.Name) || (strings.HasPrefix(c.name, "idle") && strings.HasSuffix(t.Name(), "libpq")) {
 			continue
 		}
+		if c.name == "Rollback" && txType == "pgx.Tx" { // only there is it known not to be a commit
+			c.says = "do not roll it back"
+		}
 		d := deliverOne(t, st, c.name)
 		if d.Attempts != c.attempts || d.Status != []waybill.Status{waybill.Pending, waybill.Failed}[c.attempts] || !strings.Contains(d.LastError, c.says) {
 			t.Errorf("%s: %s after %d attempts with %q, want %d attempts and %q", c.name, d.Status, d.Attempts, d.LastError, c.attempts, c.says)
