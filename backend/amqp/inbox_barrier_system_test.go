@@ -73,7 +73,9 @@ func TestInboxStoresLargeMessagesWithin256MB(t *testing.T) {
 	archive, err := process.Start(cmd)
 	wantNoError(t, err)
 	defer archive.Kill()
-	poll.Until(t, "all messages are stored", func() bool { return b.db.Count("event") == len(sizes) || !archive.Running() })
+	for n := range sizes { // together, they take minutes on a busy machine
+		poll.Until(t, "the next message is stored", func() bool { return b.db.Count("event") > n || !archive.Running() })
+	}
 	if !archive.Running() {
 		t.Fatalf("it has crashed after %d messages:\n%.500s", b.db.Count("event"), archive.Log())
 	}
