@@ -290,6 +290,27 @@ func TestAStatementFromInsideATransactionTakesTurns(t *testing.T) {
 	})
 }
 
+// On SQLite, open rows don't hold up the next call, so two results of one statement can be open at the same time.
+func TestTwoResultsOfOneStatementStayApartOnSQLite(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver != "sqlite" {
+			return
+		}
+		s := newShop(t, driver)
+		s.must(s.inTx(t.Context(), func(ctx context.Context) error {
+			echo, err := s.sql.PrepareContext(ctx, `SELECT ?`)
+			s.must(err)
+			defer echo.Close()
+			var a, b int
+			first, second := echo.QueryRow(1), echo.QueryRow(2)
+			if err := errors.Join(first.Scan(&a), second.Scan(&b)); err != nil || a != 1 || b != 2 {
+				t.Errorf("got %d and %d, want 1 and 2: %v", a, b, err)
+			}
+			return nil
+		}))
+	})
+}
+
 func TestClosingAStatementIsNoUseOfTheTransaction(t *testing.T) {
 	eachDriver(t, func(t *testing.T, driver string) {
 		if driver == "pgx" {
