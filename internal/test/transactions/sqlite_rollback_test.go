@@ -2,7 +2,11 @@ package transactions_test
 
 import (
 	"context"
+	"database/sql/driver"
+	"sync/atomic"
 	"testing"
+
+	modernc "modernc.org/sqlite"
 )
 
 // SQLite also rolls the whole transaction back if a write is interrupted, or if the disk is full.
@@ -30,5 +34,42 @@ func TestNothingCommitsAloneAfterSQLiteHasRolledBack(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// While other rows are open, SQLite stays interrupted, and can't say yet whether it has rolled back.
+func TestOnlyAnInterruptedWriteEndsATransactionOfSQLite(t *testing.T) {
+	const endless = `WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n FROM c) `
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver != "sqlite" {
+			return
+		}
+		for statement, want := range map[string]int{`SELECT count(*) FROM c`: 2, `INSERT INTO orders SELECT count(*) FROM c`: 0} {
+			s := newShop(t, driver)
+			_ = s.inTx(t.Context(), func(ctx context.Context) error {
+				s.must(errOf(s.sql.ExecContext(ctx, `INSERT INTO orders VALUES (1)`)))
+				rows, err := s.sql.QueryContext(ctx, `SELECT 1 UNION SELECT 2`)
+				s.must(err)
+				short, cancel := context.WithCancel(ctx)
+				defer cancel()
+				interrupt.Store(&cancel)
+				_, _ = s.sql.ExecContext(short, endless+statement+` WHERE cancel_test()`)
+				s.must(rows.Close())
+				return errOf(s.sql.ExecContext(ctx, `INSERT INTO orders VALUES (2)`))
+			})
+			if got := s.orders(); got != want {
+				t.Errorf("%s: %d orders, want %d", statement, got, want)
+			}
+		}
+	})
+}
+
+// interrupt is called by the SQL function cancel_test, so that a statement is certainly running when its context ends.
+var interrupt atomic.Pointer[context.CancelFunc]
+
+func init() {
+	modernc.MustRegisterScalarFunction("cancel_test", 0, func(*modernc.FunctionContext, []driver.Value) (driver.Value, error) {
+		(*interrupt.Load())()
+		return true, nil
 	})
 }
