@@ -37,6 +37,6 @@ func TestBudgetOfTheOutbox(t *testing.T) {
 
 		message := amqp.Publishing{Body: []byte(`"` + strings.Repeat("n", 200) + `"`)}
 		publish := func(tx pgx.Tx) error { return outbox.Publish(t.Context(), tx, "", "mails", false, false, message) }
-		meter.Check(budget.Cost{Statements: 5.32, RoundTrips: 3.78, Allocations: 295}, publish, func() int { return rabbit.count(methodPublish) })
+		meter.Check(budget.Cost{Statements: 5.16, RoundTrips: 3.72, Allocations: 282}, publish, func() int { return rabbit.count(methodPublish) })
 	})
 }

@@ -67,13 +67,18 @@ func (m *Meter) Check(budget Cost, add func(pgx.Tx) error, finished func() int) 
 				m.t.Fatal(err)
 			}
 		}
-		time.Sleep(300 * time.Millisecond) // for the last acks
 	}
 	time.Sleep(2 * time.Second) // for the start of relays and workers
+	// No pause follows the warm-up. After one, Fire tells the relays from another goroutine when it begins to leave out
+	// notifications. That races with the commit, and the winner shifts all later groups of an Outbox, which can change its
+	// count of statements by 4 %.
 	addTasks(warmUpTasks)
 	m.sent.statements.Store(0)
 	m.sent.roundTrips.Store(0)
-	allocations := allocationsOf(func() { addTasks(measuredTasks) })
+	allocations := allocationsOf(func() {
+		addTasks(measuredTasks)
+		time.Sleep(300 * time.Millisecond) // for the last acks
+	})
 	got := Cost{
 		Statements:  float64(m.sent.statements.Load()) / measuredTasks,
 		RoundTrips:  float64(m.sent.roundTrips.Load()) / measuredTasks,

@@ -23,17 +23,17 @@ type order struct{ Note string }
 
 // The budgets of the two Outboxes are in their own packages.
 func TestBudgetOfLocal(t *testing.T) {
-	checkLocal(t, 10, budget.Cost{Statements: 8.83, RoundTrips: 5.56, Allocations: 500}, func(reg *waybill.Registry, run func() error) {
+	checkLocal(t, 10, budget.Cost{Statements: 8.8, RoundTrips: 5.54, Allocations: 460}, func(reg *waybill.Registry, run func() error) {
 		waybill.On(reg, "job", func(context.Context, order) error { return run() })
 	})
 }
 
 func TestBudgetOfOnTx(t *testing.T) {
-	checkOnTx[pgx.Tx](t, budget.Cost{Statements: 15.7, RoundTrips: 8.5, Allocations: 580})
+	checkOnTx[pgx.Tx](t, budget.Cost{Statements: 15.65, RoundTrips: 8.46, Allocations: 580})
 }
 
 func TestBudgetOfOnTxWithDatabaseSQL(t *testing.T) {
-	checkOnTx[*sql.Tx](t, budget.Cost{Statements: 15.7, RoundTrips: 8.5, Allocations: 632})
+	checkOnTx[*sql.Tx](t, budget.Cost{Statements: 15.65, RoundTrips: 8.46, Allocations: 632})
 }
 
 func checkOnTx[Tx any](t *testing.T, cost budget.Cost) {
