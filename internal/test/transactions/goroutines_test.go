@@ -227,6 +227,22 @@ func TestOpenRowsAreAnErrorForOtherCalls(t *testing.T) {
 	})
 }
 
+// SQLite allows calls beside open rows, but no savepoint beside those of a write.
+func TestFireWaitsForTheRowThatAnInsertReturnsOnSQLite(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver != "sqlite" {
+			return
+		}
+		s := newShop(t, driver)
+		s.must(s.inTx(t.Context(), func(ctx context.Context) error {
+			row, fired := s.queryRow(ctx, `INSERT INTO orders VALUES (1) returning 1`), make(chan error, 1)
+			go func() { fired <- s.fireAll(ctx) }()
+			synctest.Wait()
+			return errors.Join(row.Scan(new(int)), <-fired)
+		}))
+	})
+}
+
 // database/sql allows statements without rows from several goroutines, so Fire must not get in their way.
 func TestGoroutinesThatUseABareSQLTx(t *testing.T) {
 	eachDriver(t, func(t *testing.T, driver string) {

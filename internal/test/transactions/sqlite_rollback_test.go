@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	modernc "modernc.org/sqlite"
+
+	"github.com/waybill-go/waybill"
 )
 
 // SQLite also rolls the whole transaction back if a write is interrupted, or if the disk is full.
@@ -71,5 +73,30 @@ func init() {
 	modernc.MustRegisterScalarFunction("cancel_test", 0, func(*modernc.FunctionContext, []driver.Value) (driver.Value, error) {
 		(*interrupt.Load())()
 		return true, nil
+	})
+}
+
+func TestNothingCommitsAloneAfterACallOfTheStoreHasBeenRolledBack(t *testing.T) {
+	eachDriver(t, func(t *testing.T, driver string) {
+		if driver != "sqlite" {
+			return
+		}
+		for name, rollBack := range map[string]string{
+			"during the call": `CREATE TRIGGER full BEFORE INSERT ON waybill_event BEGIN SELECT RAISE(ROLLBACK, 'full'); END`,
+			"before the call": `INSERT OR ROLLBACK INTO stock VALUES (NULL)`,
+		} {
+			s := newShop(t, driver)
+			s.must(s.exec(t.Context(), `CREATE TABLE stock (n integer NOT NULL)`))
+			tx, err := s.pool.BeginTx(t.Context(), nil)
+			s.must(err)
+			ctx := waybill.WithTx(t.Context(), waybill.FromSQL(tx))
+			_, _ = tx.ExecContext(ctx, rollBack)
+			if s.fireAll(ctx) == nil || s.exec(ctx, `INSERT INTO orders VALUES (1)`) == nil {
+				t.Errorf("%s: a call has succeeded", name)
+			}
+			if _ = tx.Rollback(); s.orders() != 0 {
+				t.Errorf("%s: an order was committed alone", name)
+			}
+		}
 	})
 }
