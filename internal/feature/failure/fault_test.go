@@ -2,6 +2,7 @@ package failure_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -70,6 +72,51 @@ func TestEventWithoutAReceiverIsAProblem(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		other.wantRefunds(1)
 		b.wantProblem("")
+	}, stores.Options{Shared: true})
+}
+
+func TestAReplayedFailureEventCountsLikeAnyOther(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, db)
+		b.declareShip()
+		b.start()
+		b.fire(Parcel{"refunded"}, Parcel{"open"})
+		time.Sleep(time.Second)
+		b.wantProblem("2 deliveries")
+		wantRetried := func(want int) {
+			t.Helper()
+			n, err := ops.Retry(t.Context(), b.store, store.Filter{Receiver: "parcel.ship"}, ops.Action{Unhandled: true, DryRun: true})
+			if n != want || err != nil {
+				t.Errorf("a retry selects %d deliveries, want %d: %v", n, want, err)
+			}
+			report, err := ops.Status(t.Context(), b.store, nil)
+			b.must(err)
+			if says := strings.Contains(fmt.Sprint(report.Problems), "leaves those out"); says != (want < 2) {
+				t.Errorf("a retry selects %d of 2 deliveries, but the status says %+v", want, report.Problems)
+			}
+		}
+
+		later := setup(t, db)
+		later.declareShip()
+		later.declareRefund(nil, waybill.Options{Lane: "money"})
+		later.start()
+		for _, dryRun := range []bool{true, false} {
+			wantRetried(2)
+			one := store.EventFilter{Name: "parcel.failed", Limit: 1}
+			_, err := ops.Replay(t.Context(), later.store, "parcel.refund", one, ops.Action{DryRun: dryRun})
+			b.must(err)
+		}
+		time.Sleep(15 * time.Second)
+		refunded := later.wantRefunds(1)[0].DeliveryID
+		wantRetried(1)
+		b.wantProblem("1 delivery")
+		b.wantProblemOf("failed", "1 delivery")
+		for _, d := range b.wantShipments(waybill.Failed, 2) {
+			if (d.LastError == errBroken.Error()) != (d.ID == refunded) {
+				t.Errorf("delivery %d has been refunded, and delivery %d has the error %q", refunded, d.ID, d.LastError)
+			}
+		}
 	}, stores.Options{Shared: true})
 }
 

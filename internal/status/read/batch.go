@@ -58,7 +58,7 @@ func BatchRetryWarning(ctx context.Context, st store.Store, id int64) (string, e
 		if err != nil {
 			return "", err
 		}
-		if len(newest) > 0 && newest[0].FailureEvent != "" {
+		if len(newest) > 0 && IsHandled(newest[0]) {
 			events = append(events, newest[0].FailureEvent)
 		}
 	}
