@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/loopback"
+	"github.com/waybill-go/waybill/store"
 )
 
 // line runs a command line without quotes, and returns all that it prints.
@@ -128,6 +129,19 @@ schedules:
 			time.Sleep(11 * time.Minute)
 			b.lineSays(strings.Replace(subject, "pause", "resume", 1), "was not paused")
 		}
+	})
+}
+
+func TestShorterPauseDoesNotEndTheWaitThatADestinationHasAskedFor(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers: [{key: crm, event: tick, exec: ['true']}]")
+		deferral := store.PauseRequest{Lane: "default", Receiver: "crm", For: time.Hour, Reason: "429", Cause: store.Throttled}
+		if _, err := b.openSQLite(waybill.NewRegistry("")).Pause(t.Context(), deferral); err != nil {
+			t.Fatal(err)
+		}
+		b.lineSays("pause crm --reason look --for 2s", "429", "it stays")
+		b.lineSays("pause crm --reason open", "this replaces an earlier pause", "429")
 	})
 }
 

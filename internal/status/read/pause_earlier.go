@@ -11,8 +11,9 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Earlier says what a new pause does to an operator's pause that is in force. The one that lasts longer wins, so that a
-// deploy script's ten minutes can't end a colleague's open-ended pause.
+// Earlier says what a new pause does to one that is in force. The one that lasts longer wins, so that a deploy script's ten
+// minutes can't end a colleague's open-ended pause, or the wait that a destination has asked for. Other automatic pauses
+// always give way, because a new build can end them early, and workers renew them if their cause remains.
 type Earlier struct {
 	Stays    bool
 	Text     string   // if it stays
@@ -24,7 +25,7 @@ type Earlier struct {
 func OverPause(subject string, earlier flow.Pause, now time.Time, length time.Duration, replace bool) Earlier {
 	text := phrase.Paused(subject, earlier, now)
 	switch isOpen := earlier.Until.IsZero(); {
-	case earlier.Since.IsZero(), earlier.Cause != "", !isOpen && !earlier.Until.After(now):
+	case earlier.Since.IsZero(), earlier.Cause != "" && earlier.Cause != store.Throttled, !isOpen && !earlier.Until.After(now):
 		return Earlier{}
 	case replace, !isOpen && (length == 0 || now.Add(length).After(earlier.Until)):
 		return Earlier{Warnings: []string{"this replaces an earlier pause: " + text}}
