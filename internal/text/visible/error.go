@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/text/badjson"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 )
 
@@ -22,6 +23,11 @@ const (
 	place    = `https?://[^\s/"@]+?(?:/…?)?`
 	goType   = ` \[type \*?\w+\.\w+\]`
 )
+
+var hidden = regexp.QuoteMeta(secrets.Hidden)
+
+// column matches a value of a row from SQL that is quoted in the middle of a phrase.
+var column = regexp.MustCompile(`\b(header|occurred_at|due_at|version|dedupe key) "(?:[^"\\]|\\.)*"`)
 
 // phrases are parts of errors between colons. A placeholder in one must never match a value from a payload.
 var phrases = `(?:` + strings.Join([]string{
@@ -57,7 +63,16 @@ var phrases = `(?:` + strings.Join([]string{
 	`the payload lacks the field "[^"]*", but has it with other underscores or hyphens`,
 	`none of the payload's keys is a field of the type, such as "[^"]*"`, `none of the type's fields is exported`,
 	`the row has \d+ bytes, and the limit is 16 MiB: store the data elsewhere, and insert only its id`,
-	`the headers are not a JSON object`,
+	`the payload has an object or a list at \S+: a key is text, a number or a boolean`,
+	`the payload has no value at \S+, and the receiver is ordered: give the event its key`,
+
+	// Rows from SQL. Error has hidden the values that these quote.
+	`the headers are not a JSON object(?:: write them as in \{"tenant": "7"\})?`, `headers: ` + regexp.QuoteMeta(badjson.Twice),
+	`header ` + hidden + ` is (?:an object or a list: write it as text, or move it to the payload|Waybill's own: use another name)`,
+	`(?:occurred|due)_at ` + hidden + ` is not a time: write it as in 2030-01-31T12:00:00Z`,
+	`version ` + hidden + ` is not a whole number between 1 and \d+`, `names that begin with "[\w.]+" are Waybill's own: use another name`,
+	`(?:fire [\w.-]+: )?dedupe key ` + hidden + ` is in use by an event named \S+: ` +
+		`a key only stands for one kind of event, so include the event's name in it`,
 
 	// URLs and commands.
 	strings.TrimSuffix(stored.EndpointError, ": "), `given up`, `look up the endpoint`, `not sent`,
@@ -105,7 +120,7 @@ func Error(text string) string {
 	if before, after, found := strings.Cut(text, unreceived); found {
 		return Error(before) + unreceived + Error(after)
 	}
-	text, name := secrets.HideURLs(text), ""
+	text, name := column.ReplaceAllString(secrets.HideURLs(text), "$1 "+secrets.Hidden), ""
 	if at := command.FindStringSubmatchIndex(text); at != nil {
 		text, name = text[at[2]:], secrets.Hidden+" "
 	}

@@ -38,6 +38,14 @@ func TestError(t *testing.T) {
 		`expired: it did not succeed within 1h0m0s after it became due`,
 		`{Ann}; no receiver got the failure event: crm.failed has no receiver in this service, and no subscriber`,
 		`decode the payload of e as main.T: the payload is not JSON: {Ann}`,
+		`header {"Ann"} is an object or a list: write it as text, or move it to the payload`,
+		`header {"waybill-ann"} is Waybill's own: use another name`,
+		`version {"Ann"} is not a whole number between 1 and 2147483647`,
+		`headers: the JSON is encoded twice: if the driver encodes it, leave out json.dumps or JSON.stringify`,
+		`due_at {"Ann: soon"} is not a time: write it as in 2030-01-31T12:00:00Z`,
+		`fire e: dedupe key {"Ann"} is in use by an event named tick: a key only stands for one kind of event, so include the event's name in it`,
+		`find the event's key: the payload has an object or a list at customer.id: a key is text, a number or a boolean`,
+		`find the event's key: the payload has no value at customer.id, and the receiver is ordered: give the event its key`,
 		`Exception (406) Reason: "PRECONDITION_FAILED - {user_id property set to 'ann'"}`,
 	} {
 		text := strings.NewReplacer("{", "", "}", "").Replace(marked)
