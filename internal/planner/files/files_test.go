@@ -195,6 +195,10 @@ func TestAHeaderIsNeverData(t *testing.T) {
 			}
 		}
 	}
+	const oddFirstRow = "offset_s,queue,run_s\n10,mail,1.5\n12,7,.25\n"
+	if got, err := read(oddFirstRow, Format{}); got != twoJobs {
+		t.Errorf("%q: %s, %v", oddFirstRow, got, err)
+	}
 	const pandas = "0,1\n@:00,1.5s\n@:02,250ms\n"
 	if got, err := read(pandas, Format{}); got != "[0s 2s] []" {
 		t.Errorf("%q: %s, %v", pandas, got, err)

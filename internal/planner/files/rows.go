@@ -201,7 +201,9 @@ func split(sample []line, separator string) table {
 		}
 		// A chart's series can be named after an address or a status code.
 		isChart := slices.Contains([]string{grafanaTime, cloudWatchTime}, names.cells[0]) && isValue(next.cells[0])
-		if isWide && (isChart || differs || !hasValue(names)) && hasValue(next) && !differsFrom(next, t.rows[i+2:]) {
+		// A first row of data can have a word among its numbers, such as "timeout", and then looks like a header below a title.
+		isTitle := differsFrom(next, t.rows[i+2:]) && (!isNumber(next.cells[0]) || filled(names.cells) != len(next.cells))
+		if isWide && (isChart || differs || !hasValue(names)) && hasValue(next) && !isTitle {
 			t.header, t.width = names.cells, len(names.cells)
 			t.rows = slices.DeleteFunc(t.rows[i+1:], func(r row) bool { return slices.Equal(r.cells, t.header) })
 			return t
