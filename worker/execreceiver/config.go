@@ -38,7 +38,8 @@
 // The program runs in its own session, without a terminal. If it exits with 0, the run lasts until the rest of that
 // session has ended too, so a script can end with "work &". Waybill can't see the exit codes of those processes, so
 // wait for them in the script if they matter. If the run times out while only they are left, the delivery fails without
-// a retry, because the program has already done its own work.
+// a retry, because the program has already done its own work. The program already leads its process group, so setpgrp
+// fails there.
 //
 // A process that should outlive the run has to leave the session, as daemons do. Start it with setsid, because nohup
 // isn't enough. Redirect its output too, which Waybill only reads and discards for as long as the worker is running.
