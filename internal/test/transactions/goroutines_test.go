@@ -240,6 +240,12 @@ func TestFireWaitsForTheRowThatAnInsertReturnsOnSQLite(t *testing.T) {
 			synctest.Wait()
 			return errors.Join(row.Scan(new(int)), <-fired)
 		}))
+		s.must(s.inTx(t.Context(), func(ctx context.Context) error {
+			row := s.queryRow(ctx, `INSERT INTO orders VALUES (2) RETURNING 1`)
+			s.must(s.exec(ctx, `INSERT INTO orders VALUES (3)`))
+			s.wantError("read or close the result", s.fireAll(ctx))
+			return row.Scan(new(int))
+		}))
 	})
 }
 
