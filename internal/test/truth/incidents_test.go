@@ -20,7 +20,7 @@ var harmless = []incident{
 
 var faults = []incident{
 	destinationDown, destinationDown, destinationDefers, destinationHangs, refusesSome, endpointsDown, endpointsDown,
-	killDuringRuns, killDuringRuns, processDown, processDown, misspellRows, missEvents, forgetSubscriber, overload,
+	killDuringRuns, killDuringRuns, processDown, processDown, misspellRows, fireUndeclared, forgetSubscriber, overload,
 }
 
 // addIncidents plans up to two harmless incidents, and in three of five scenarios one or two faults.
@@ -342,13 +342,13 @@ func misspellRows(s *scenario, _ *receiver) bool {
 	return true
 }
 
-func missEvents(s *scenario, r *receiver) bool {
+func fireUndeclared(s *scenario, r *receiver) bool {
 	if r.options.Subscribe {
 		return false
 	}
 	s.say("a program that does not declare %s fires its event", r.name)
 	w := s.fire(r.events[0], s.stock)[r]
-	s.change(func() { w.missed, w.due, w.dropped = true, time.Now(), time.Now() })
+	s.change(func() { w.undeclared = true })
 	return true
 }
 

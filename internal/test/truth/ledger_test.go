@@ -62,7 +62,8 @@ type work struct {
 	optional bool      // it need not arrive
 	fired    bool      // a relay of its schedule has run since it became due
 	fromSQL  bool      // its event is an incoming row
-	missed   bool      // its event was fired without a delivery
+
+	undeclared bool // by the program that has fired it, so a relay has to create its delivery
 
 	running   bool
 	failures  int       // runs that have failed, or were cut off
@@ -153,7 +154,7 @@ func (l *ledger) arrive(w *work) {
 	if !w.arrived.IsZero() && !w.mayRepeat {
 		l.violations = append(l.violations, violation{"twice", fmt.Sprint(w.receiver.name, " got ", w.N, " twice")})
 	}
-	if before := w.ahead(); before != nil && before.event == w.event && !before.missed {
+	if before := w.ahead(); before != nil && before.event == w.event && !before.undeclared {
 		l.violations = append(l.violations, violation{"order", fmt.Sprint(w.N, " arrived, but ", before)})
 	}
 	w.arrived = time.Now()

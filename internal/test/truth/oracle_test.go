@@ -75,7 +75,7 @@ func after(since time.Time, length time.Duration) verdict {
 // judge applies the rule of OK to one work.
 func (w *work) judge() (v verdict, cause string) {
 	r := w.receiver
-	if isUnplanned := r.style == delayed && r.options.Subscribe && !r.isServed(); !w.owed() {
+	if isUnplanned := r.style == delayed && (r.options.Subscribe || w.undeclared) && !r.isServed(); !w.owed() {
 		if isUnplanned && w.due.After(time.Now()) { // only its own relay knows that it is not due
 			return either, ""
 		}
@@ -89,8 +89,6 @@ func (w *work) judge() (v verdict, cause string) {
 	}
 	served := r.isServed() && (w.schedule == nil || w.schedule.isWhole())
 	switch {
-	case w.missed && !w.dropped.IsZero():
-		return after(w.dropped, 0), "missed event"
 	case !w.dropped.IsZero():
 		return after(w.dropped, 0), "failed for good"
 	case r.paused[""], r.paused[w.Key], r.service.lanePaused:
