@@ -2,8 +2,10 @@ package missed_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -90,4 +92,34 @@ func TestAnEventThatNobodyReceivesIsReportedUntilItIsDismissed(t *testing.T) {
 		fire(t.Context(), db.Open(waybill.NewRegistry("billing")), "order.cancelled")
 		want("[1 event named order.cancelled]")
 	}, stores.Options{Shared: true, Conns: 8})
+}
+
+// The advice for unmatched is a replay, which would also refund the orders that have been retried and shipped since.
+func TestAFailureEventWithoutAReceiverIsOnlyReportedWithItsFailure(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		reg := waybill.NewRegistry("shop")
+		reg.Add(waybill.Receiver{
+			Key: "ship", Event: "order.placed", Options: waybill.Options{OnFailure: "parcel.failed", MaxAttempts: 1},
+			Run: func(context.Context, *waybill.Delivery) error { return errors.New("no carrier") },
+		})
+		st := db.Open(reg)
+		if _, err := st.FireAll(t.Context(), waybill.Event{Name: "order.placed", Payload: []byte("{}")}); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		ran := bridge.Run(ctx, st, local.New(), bridge.Options{Logger: slog.New(slog.DiscardHandler)})
+		report, err := ops.Status(t.Context(), st, nil)
+		if err := errors.Join(ran, err); err != nil {
+			t.Fatal(err)
+		}
+		var kinds []string
+		for _, p := range report.Problems {
+			kinds = append(kinds, string(p.Kind))
+		}
+		if slices.Contains(kinds, "unmatched") || !slices.Contains(kinds, "failure_unreceived") {
+			t.Errorf("the problems are %v", kinds)
+		}
+	}, stores.Options{Conns: 8})
 }
