@@ -151,6 +151,7 @@ func TestDeferPostponesOnlyItsKey(t *testing.T) {
 }
 
 func TestRateIsKeptFromTheFirstSecond(t *testing.T) {
+	bubble.Slow(t)
 	t.Parallel()
 	for _, rate := range []float64{1, 5, 50, 200} {
 		for name, f := range map[string]waybill.Flow{

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/prune"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
@@ -108,6 +109,7 @@ func TestOldEventsAreDeletedEachMinute(t *testing.T) {
 }
 
 func TestEventsThatStayAreReadSeldom(t *testing.T) {
+	bubble.Slow(t)
 	for events, want := range map[int64]int{5000: 61, 100_000: 7, 10_000_000: 2} {
 		t.Run(fmt.Sprint(events), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
 )
@@ -139,6 +140,7 @@ func (m *model) backlog(t *testing.T, second, after int) *Backlog {
 }
 
 func TestRatesAfterAStartInEachSecond(t *testing.T) {
+	bubble.Slow(t)
 	t.Parallel()
 	const long = -800 // ago
 	for name, test := range map[string]struct {
@@ -190,6 +192,7 @@ func TestRatesAfterAStartInEachSecond(t *testing.T) {
 
 // The oldest delivery that waits is not the first one of an overload, so it does not show when the work began.
 func TestOverloadFromEachSecond(t *testing.T) {
+	bubble.Slow(t)
 	t.Parallel()
 	for second := range 60 {
 		for _, after := range []int{30, 65, 200} {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -60,6 +61,7 @@ func (s *traffic) Matching(_ context.Context, request store.CountRequest) (int, 
 }
 
 func TestTrendOfAYoungBacklog(t *testing.T) {
+	bubble.Slow(t)
 	t.Parallel()
 	// bursts adds size deliveries in each of the first seconds of a period to steady traffic.
 	bursts := func(steady, size, seconds, period int) func(int) int {

@@ -15,7 +15,7 @@ import (
 // SQLite, which is much faster, and CI runs them all. The patterns match a test's binary and its name.
 var inShortRuns = map[string]*regexp.Regexp{
 	"WAYBILL_TEST_POSTGRES": regexp.MustCompile(`/(store/postgres|backend/river|test/services)\.test |/test/queues\.test TestMainJob/`),
-	"WAYBILL_TEST_MYSQL":    regexp.MustCompile(`/store/mysql\.test TestStore/|/test/queues\.test TestMainJob/`),
+	"WAYBILL_TEST_MYSQL":    regexp.MustCompile(`/store/mysql\.test TestStore/(Fire|Claim|Take|Extend|Ack)/|/test/queues\.test TestMainJob/`),
 }
 
 // env returns the URL in a variable. It ends the test if that server is missing, or if a short run leaves it out.
