@@ -29,7 +29,7 @@ func TestAdviceForSmallWorkersOnRealQueues(t *testing.T) {
 					bubble.WallClock(t)
 					s := newScenario(seed, 4)
 					s.local, s.connect, s.namespace = false, connectTo(t, server(t)), fmt.Sprint("advised", rand.Uint32())
-					follow(t, s, "")
+					follow(t, s, knownFailure{})
 				})
 			})
 		}
