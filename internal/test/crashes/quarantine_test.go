@@ -1,6 +1,7 @@
 package crashes
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -124,13 +125,16 @@ func TestQuarantineEnds(t *testing.T) {
 				b.Fatal("a restart of the same build has ended the hold")
 			}
 
-			var err error
-			if taskTypes {
-				_, err = ops.ResumeKey(b.ctx, b.store, tasks, "thumb", ops.Action{})
-			} else {
-				_, err = ops.Resume(b.ctx, b.store, "", "thumb", ops.Action{})
-			}
-			b.check(err)
+			// The commit takes time. Otherwise the next trials would have the resume's time, and so wouldn't count as later.
+			b.check(b.store.Transaction(b.ctx, "", func(ctx context.Context, _ any, in store.Store) (err error) {
+				if taskTypes {
+					_, err = ops.ResumeKey(ctx, in, tasks, "thumb", ops.Action{})
+				} else {
+					_, err = ops.Resume(ctx, in, "", "thumb", ops.Action{})
+				}
+				time.Sleep(time.Millisecond)
+				return err
+			}))
 			b.pass(2 * time.Minute)
 			if more := b.killCount() - kills; more < 1 || more > 2 || len(b.held()) != 1 {
 				b.Fatalf("a resume led to %d kills and the holds %q, want at most one for each worker and a new hold", more, b.held())
