@@ -37,6 +37,8 @@ type Firing struct {
 	Subscribed func(receiver, event string) bool
 	// Planned is set for the event after a batch, which the program has planned.
 	Planned bool
+	// IsFailure is set for a failure event.
+	IsFailure bool
 	// Deadline ends the wait for key and targets functions, unless it is zero. See Call.
 	Deadline time.Time
 	// Guard is set for a failure event, and by the RabbitMQ Inbox.

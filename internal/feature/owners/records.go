@@ -12,13 +12,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -47,10 +45,8 @@ type Declaration struct {
 	// Parked means that the name is from stored.OfService: this service declares a receiver that another one owns.
 	Parked bool `json:"parked,omitempty"`
 	// Adopting is set from the first record until the existing rows are sorted out. Meanwhile nobody runs the receiver.
-	Adopting bool `json:"adopting,omitempty"`
-	// CatchingUp is set together with Adopting if the receiver gets earlier events too.
-	CatchingUp bool      `json:"catching_up,omitempty"`
-	Added      time.Time `json:"added,omitzero"` // when it was first recorded
+	Adopting bool      `json:"adopting,omitempty"`
+	Added    time.Time `json:"added,omitzero"` // when it was first recorded
 	// Replaces is the taken name whose parked work a hand-over has given to this one. With Reserved, no process has declared
 	// this name since, so it may be a typo.
 	Replaces string `json:"replaces,omitempty"`
@@ -68,15 +64,6 @@ type Receiver struct {
 func (r *Receiver) IsPerService() bool {
 	return r.Name == stored.RabbitMQOutbox || (r.Names == nil && stored.IsPerService(stored.InboxEvent(r.Name)))
 }
-
-// Retention is how long an event stays. The zero value is the service's usual time.
-type Retention struct {
-	Keep time.Duration    `json:"keep,omitempty"`
-	When waybill.Deletion `json:"delete,omitempty"`
-}
-
-// RetentionName returns the name of a fact of RetentionKind.
-func RetentionName(event, service string) string { return event + "@" + service }
 
 // Encode returns the value of a fact.
 func Encode[T Declaration | Retention](value T) string {
@@ -98,11 +85,6 @@ type Records struct {
 type factKey struct {
 	kind declared.Kind
 	name string
-}
-
-type serviceRetention struct {
-	Retention
-	service string
 }
 
 // NewRecords ignores a value that it can't decode, because a row that was changed by hand must not fail each Fire.
@@ -144,16 +126,6 @@ func (r *Records) Fact(kind declared.Kind, name string) (declared.Fact, bool) {
 	return fact, found
 }
 
-// RetentionsOf returns the facts of RetentionKind that a service has recorded.
-func (r *Records) RetentionsOf(service string) (facts []declared.Fact) {
-	for _, fact := range r.others {
-		if fact.Kind == RetentionKind && r.Same(fact.Service, service) {
-			facts = append(facts, fact)
-		}
-	}
-	return facts
-}
-
 // Services returns the names of the services that have recorded anything.
 func (r *Records) Services() []string { return slices.Clip(r.services) }
 
@@ -189,33 +161,4 @@ func Write(ctx context.Context, db sqldb.Tables, changes ...sqldb.Statement) err
 		return fmt.Errorf("record what the service declares: %w", err)
 	}
 	return nil
-}
-
-// DeclaredRetention returns what a program declares for an event.
-func DeclaredRetention(reg *waybill.Registry, event string) Retention {
-	probe := waybill.Event{Name: event, Payload: json.RawMessage("{}")}
-	plan, err := reg.Plan(waybill.Suppress(context.Background(), "only the retention is needed"), probe)
-	if err != nil { // the name is invalid or empty
-		return Retention{}
-	}
-	return RetentionIn(plan)
-}
-
-// RetentionIn returns the retention with which an event is about to be stored.
-func RetentionIn(plan *waybill.Plan) Retention {
-	return Retention{plan.Keep, waybill.Deletion(plan.Event.Headers[stored.DeleteHeader])}
-}
-
-// Apply returns a copy of the plan with this retention.
-func (r Retention) Apply(plan *waybill.Plan) *waybill.Plan {
-	changed, event := *plan, *plan.Event
-	changed.Event, changed.Keep, event.Headers = &event, r.Keep, maps.Clone(event.Headers)
-	delete(event.Headers, stored.DeleteHeader)
-	if r.When != "" {
-		if event.Headers == nil {
-			event.Headers = map[string]string{}
-		}
-		event.Headers[stored.DeleteHeader] = string(r.When)
-	}
-	return &changed
 }

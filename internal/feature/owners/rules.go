@@ -44,44 +44,6 @@ func (r *Records) IsAdopting(name string) bool {
 	return r.Receiver(name) != nil && r.Receiver(name).Adopting
 }
 
-// ParkedName returns where a service's work for a receiver waits while the name belongs to another service.
-func (r *Records) ParkedName(name, service string) string {
-	return stored.OfService(name, r.First(service))
-}
-
-// Parks reports whether a service's work for a receiver has to be kept from its owner. Any service may enqueue to an Asynq
-// queue, unless it serves a queue of that name itself.
-func (r *Records) Parks(name, service string) bool {
-	if service == "" || !r.IsOthers(name, service) {
-		return false
-	}
-	if stored.AsynqQueue(name) == "" {
-		return true
-	}
-	own := r.Receiver(r.ParkedName(name, service))
-	return own != nil && own.Parked
-}
-
-// Runs reports whether a program's relays and workers may run one of its receivers. All names of a renamed receiver
-// have to be its own, because it plans their placeholders together.
-func (r *Records) Runs(reg *waybill.Registry, receiver *waybill.Receiver) bool {
-	if len(r.receivers) == 0 && receiver.RenamedTo() == "" {
-		return true
-	}
-	service := reg.Service()
-	isBarred := func(name string) bool {
-		owner := r.Receiver(name)
-		return owner != nil && (owner.Adopting || !r.Same(owner.Service, service))
-	}
-	switch plain := receiver.RenamedTo(); {
-	case !stored.IsPerService(receiver.Event):
-		return !slices.ContainsFunc(reg.Keys(receiver.Key), isBarred)
-	case plain != "":
-		return r.IsOthers(plain, service)
-	}
-	return !isBarred(receiver.Key)
-}
-
 // Gets reports whether a recorded receiver gets an event of a service. Every service gets those without one.
 func (r *Records) Gets(receiver *Receiver, event, service string, now time.Time) bool {
 	includes := func(name string) bool {
@@ -96,32 +58,6 @@ func (r *Receiver) StillDeclares(event string) bool {
 	return slices.ContainsFunc(r.Names, func(name string) bool {
 		return r.Events[name].IsZero() && (name == event || stored.Matches(name, event))
 	})
-}
-
-// RetentionOf returns what a service has recorded for one of its events. For an event without a service, it returns the
-// longest retention among the services that receive it and have recorded one. isReceived is false if none receives it.
-func (r *Records) RetentionOf(event, service string, now time.Time) (longest Retention, isReceived bool) {
-	var receiving []string
-	for _, receiver := range r.Receivers {
-		if service == "" && r.Gets(receiver, event, "", now) {
-			receiving = append(receiving, receiver.Service)
-		}
-	}
-	found := false
-	for _, one := range r.retentions[event] {
-		isOwner := func(name string) bool { return r.Same(name, one.service) }
-		switch {
-		case !isOwner(service) && !slices.ContainsFunc(receiving, isOwner):
-		case !found:
-			longest, found = one.Retention, true
-		default:
-			longest.Keep = max(longest.Keep, one.Keep)
-			if longest.When != "" && one.When != waybill.WhenSettled {
-				longest.When = one.When
-			}
-		}
-	}
-	return longest, receiving != nil
 }
 
 // WithFailureEvent returns the receiver with the OnFailure that its service has recorded, unless it has its own.

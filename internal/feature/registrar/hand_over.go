@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -184,23 +183,6 @@ func (h *HandOver) Service(ctx context.Context, from, to string, running []strin
 		return err
 	}
 	return h.CatchUp(ctx, from, to)
-}
-
-// CatchUp gives the receivers of a service the events that were fired under its new name before the two were one. If workers
-// have run under that name, they have seen to those events.
-func (h *HandOver) CatchUp(ctx context.Context, from, to string) error {
-	if slices.ContainsFunc(h.Records.Receivers, func(r *owners.Receiver) bool { return r.Service == to }) {
-		return nil
-	}
-	for _, own := range h.Records.Receivers {
-		if own.Names != nil && !own.Parked && h.Records.Same(own.Service, from) {
-			added, err := catchUp(ctx, h.DB, own, to, own.Added, time.Now().Add(time.Hour))
-			if h.Moved += added; err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // Separate undoes Service. The names that each has recorded stay with it.

@@ -10,17 +10,6 @@ SELECT d.id, e.service FROM waybill_event AS e STRAIGHT_JOIN waybill_delivery AS
 	foreignAmong: `
 SELECT id, COALESCE((SELECT service FROM waybill_event AS e WHERE e.id = d.event_id), '') FROM waybill_delivery AS d
  WHERE id IN (@ids)`,
-	unreceived: `
-SELECT id, name, recorded_at FROM waybill_event AS e
- WHERE id > @after AND service = @service AND recorded_at > @since
-   AND suppressed IS NULL AND payload IS NOT NULL
-   AND (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
-   AND (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id AND receiver IN (@receiver, @to) LIMIT 1) IS NULL
- ORDER BY id`,
-	received: `
-SELECT id FROM (SELECT id FROM waybill_event ORDER BY id DESC LIMIT @newest) AS e
- WHERE (SELECT 1 FROM waybill_delivery FORCE INDEX (by_event) WHERE event_id = e.id AND receiver = @receiver LIMIT 1) IS NOT NULL
-    OR (SELECT 1 FROM waybill_history FORCE INDEX (by_event) WHERE event_id = e.id AND receiver = @receiver LIMIT 1) IS NOT NULL LIMIT 1`,
 	waiting: `
 SELECT id, COALESCE(
        (SELECT 1 FROM waybill_delivery AS o FORCE INDEX (by_event) WHERE o.event_id = d.event_id
@@ -37,10 +26,6 @@ UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET receiver = @to, available_at =
 	park: `
 UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET receiver = @to, available_at = ` + stored.MicrosOwnKey + `
  WHERE id IN (@ids) AND status = 'pending'`,
-	placeholders: `
-INSERT INTO waybill_delivery (event_id, receiver, target, max_attempts, available_at, due_at)
-SELECT id, @to, '', ` + placeholderAttempts + `, ` + stored.MicrosOwnKey + `, recorded_at
-  FROM waybill_event WHERE id IN (@ids) ORDER BY id`,
 	drop: `
 DELETE d FROM waybill_delivery AS d FORCE INDEX (PRIMARY) WHERE id IN (@ids) AND status = 'pending'`,
 	renameEvents: `
