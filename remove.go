@@ -9,7 +9,7 @@ import (
 // Remove deletes a receiver with the deploy. Call it in place of the receiver's declaration, in a program that runs a relay
 // or a worker. Without it, a deleted receiver looks like one whose worker is down, so its events keep waiting.
 //
-// The receiver is removed about a minute after the start, or as soon after that as no running process declares it. Its
+// The receiver is removed within a minute of the start, or as soon after that as no running process declares it. Its
 // waiting deliveries are cancelled, and if some of them were due before the deploy, the status reports those until you
 // retry or dismiss them.
 //

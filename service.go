@@ -31,7 +31,7 @@ var errNoService = errors.New(`the registry has receivers or schedules, but no s
 
 // checkService lets only a program that declares no work of its own do without a name.
 func (r *Registry) checkService() error {
-	if r.service == "" && len(r.receivers)+len(r.schedules)+len(r.keyed) > 0 {
+	if r.service == "" && len(r.receivers)+len(r.removed)+len(r.schedules)+len(r.keyed) > 0 {
 		return errNoService
 	}
 	return nil

@@ -16,18 +16,18 @@ func (a *app) dismissCommand() *cobra.Command {
 	var receiver, event string
 	var always bool
 	cmd := &cobra.Command{
-		Use:   "dismiss missed | dismiss missed_pruned | dismiss unordered | dismiss unmatched",
-		Short: "Dismiss a problem about missed events",
-		Long: `Tell "bridge status" to stop reporting events that a receiver missed or received without
-ordering, or rows inserted with SQL that didn't match any receiver.
+		Use:   "dismiss unmatched | dismiss removed | dismiss came_back",
+		Short: "Dismiss a problem about events that a receiver didn't get",
+		Long: `Tell "bridge status" to stop reporting events that matched no receiver, deliveries that were
+cancelled when their receiver was removed, or the gap of a receiver that has come back.
 
 Dismissing doesn't deliver anything, and events that are missed later will be reported again.
-To deliver the missed events, use "bridge replay". To dismiss failed deliveries, use
+To deliver the events, use the command that the status prints. To dismiss failed deliveries, use
 "bridge cancel --status failed --all".`,
-		Example: `  bridge dismiss missed --receiver audit.log --reason 'these were test orders'
-  bridge dismiss unordered --dry-run
-  bridge dismiss unmatched --event-name page.viewed --always`,
-		ValidArgs:   []string{"missed", "missed_pruned", "unordered", "unmatched"},
+		Example: `  bridge dismiss removed --receiver mail.welcome --reason 'nobody needs these'
+  bridge dismiss unmatched --dry-run
+  bridge dismiss unmatched --event-name 'audit.*' --always`,
+		ValidArgs:   []string{"unmatched", "removed", "came_back"},
 		Annotations: map[string]string{notForTasks: "true"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 || !slices.Contains(cmd.ValidArgs, args[0]) {
@@ -38,6 +38,9 @@ To deliver the missed events, use "bridge replay". To dismiss failed deliveries,
 			}
 			return a.withStore(cmd, func(st store.Store) error {
 				c.question = func(events string) string {
+					if args[0] == "came_back" {
+						return "the gaps of " + events + " receivers will not be reported any more"
+					}
 					return events + " events" + ofReceiver(receiver) + " will not be reported any more"
 				}
 				c.change = func(ctx context.Context, _ int, action ops.Action) (int, error) {
@@ -52,8 +55,8 @@ To deliver the missed events, use "bridge replay". To dismiss failed deliveries,
 		},
 	}
 	cmd.Flags().Func("receiver", "only events for this `receiver`", once(&receiver))
-	cmd.Flags().Func("event-name", "only unmatched events with this `name`", once(&event))
-	cmd.Flags().BoolVar(&always, "always", false, "also ignore future rows with that event name")
+	cmd.Flags().Func("event-name", "only unmatched events with this `name` or pattern", once(&event))
+	cmd.Flags().BoolVar(&always, "always", false, "also ignore future events with that name")
 	c.addQuestionFlags(cmd, "events")
 	return cmd
 }

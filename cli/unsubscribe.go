@@ -16,9 +16,9 @@ func (a *app) unsubscribeCommand() *cobra.Command {
 	var receiver string
 	cmd := &cobra.Command{
 		Use:   "unsubscribe RECEIVER",
-		Short: "Stop keeping events for a receiver that you have removed",
-		Long: `Stop keeping events for a receiver that you have removed, or end the subscription of one that no
-longer has Subscribe. Until you do, that looks the same as a program that is down.
+		Short: "End a receiver's subscription to other services' events",
+		Long: `End the subscription of a receiver that no longer has Subscribe. Until you do, that looks the same
+as a rollback. If you have deleted the whole receiver, use "bridge remove" instead.
 
 Events that are still waiting for the receiver's relay won't be delivered to it, and the command
 prints how many there were. Other receivers still get them, and "bridge replay" can deliver them

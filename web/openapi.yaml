@@ -331,7 +331,7 @@ paths:
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/dismiss:
     parameters:
-      - {name: kind, in: query, required: true, description: of the problem, schema: {type: string, enum: [missed, missed_pruned, unordered, unmatched]}}
+      - {name: kind, in: query, required: true, description: of the problem, schema: {type: string, enum: [unmatched, removed, came_back]}}
       - {$ref: "#/components/parameters/receiver"}
       - {$ref: "#/components/parameters/event_name"}
       - {$ref: "#/components/parameters/set"}
@@ -341,7 +341,7 @@ paths:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
     post:
-      summary: End a problem about missed events, without creating deliveries
+      summary: End a problem about events that a receiver didn't get, without creating deliveries
       responses: {"200": {description: What has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
   /api/retry_incoming:
     parameters:

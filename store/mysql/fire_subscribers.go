@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
@@ -103,10 +104,11 @@ func (s *step) lockSubscribers() (*subscription.Subscribers, error) {
 // wrotePlaceholders is set once the store has written one, because only then can a transaction have its own in a line.
 type wrotePlaceholders struct{ atomic.Bool }
 
-// deliveriesOf returns the deliveries and placeholders of plans, with the index of its plan as the event of each. It replaces
-// the plans by the results of subscription.Subscribers.Follow. With ordered keys it reads the subscriptions again, after
-// their locks. Otherwise a delivery could pass the placeholder of the key's previous holder.
-func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []newDelivery, err error) {
+// deliveriesOf returns the deliveries and placeholders of plans, with the index of its plan as the event of each, and
+// the marks of events that nobody receives. It replaces the plans by the results of subscription.Subscribers.Follow.
+// With ordered keys it reads the subscriptions again, after their locks. Otherwise a delivery could pass the placeholder
+// of the key's previous holder.
+func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []newDelivery, marks []newMark, err error) {
 	since := time.Now()
 	if !hasOrderedKeys {
 		since = since.Add(-owners.KnownInMySQLFor)
@@ -118,7 +120,7 @@ func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []n
 		known.Subscribers, err = s.lockSubscribers()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the subscriptions: %w", err)
+		return nil, nil, fmt.Errorf("read the subscriptions: %w", err)
 	}
 	place := subscription.Placement{Registry: s.db.registry, Firing: relayed.From(s.ctx), Now: time.Now()}
 	for i, plan := range plans {
@@ -132,12 +134,15 @@ func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []n
 			waiting, err = s.findInLine(line)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("look for earlier events of the ordered keys: %w", err)
+			return nil, nil, fmt.Errorf("look for earlier events of the ordered keys: %w", err)
 		}
 		place.InLine = waiting != nil || isUnconfirmed
 	}
 	for i, plan := range plans {
 		placeholders, rest := known.Placeholders(plan, place)
+		if mark := known.Mark(rest, placeholders, place); mark != nil {
+			marks = append(marks, newMark{mark, i})
+		}
 		for _, planned := range rest.Deliveries {
 			all = append(all, newDelivery{PlannedDelivery: planned, event: int64(i)})
 		}
@@ -148,7 +153,13 @@ func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []n
 			}
 		}
 	}
-	return all, nil
+	return all, marks, nil
+}
+
+// newMark has the index of its plan.
+type newMark struct {
+	*unmatched.Mark
+	plan int
 }
 
 // findInLine returns a placeholder of the line that is committed, or that this transaction has written.

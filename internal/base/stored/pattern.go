@@ -25,3 +25,6 @@ func Matches(name, event string) bool {
 	}
 	return false
 }
+
+// Overlap reports whether two names or patterns are the same, or one includes the other.
+func Overlap(a, b string) bool { return a == b || Matches(a, b) || Matches(b, a) }

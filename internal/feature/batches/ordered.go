@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/ambient/relayed"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/store"
 )
@@ -42,7 +43,7 @@ func (e *Ender) withoutForeign(ctx context.Context, t tables, due []Batch) (own 
 	clear(e.renamed)
 	var foreign []Batch
 	for _, b := range due {
-		if len(undeclared(reg, b.Ordered)) == 0 {
+		if len(slices.DeleteFunc(undeclared(reg, b.Ordered), owners.Of(e.store.Tables()).Records().IsRemoved)) == 0 {
 			own = append(own, b)
 		} else if !time.Now().Before(e.foreignAt) {
 			foreign = append(foreign, b)

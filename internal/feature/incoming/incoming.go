@@ -9,8 +9,8 @@
 // fires the same dedupe key as a batch, or the first event of the same ordered key.
 //
 // This file decides when to look. round.go chooses the size of each batch, and batch.go finds out what becomes of
-// its rows. event.go checks a producer's values, and unmatched.go reports events without a receiver. table.go
-// reads and changes the rows, and has the statements of a relay's poll.
+// its rows. event.go checks a producer's values. table.go reads and changes the rows, and has the statements of a
+// relay's poll.
 package incoming
 
 import (

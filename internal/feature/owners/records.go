@@ -4,7 +4,7 @@
 // first service to run a name records itself in table declaration. From then on, other services' relays and workers leave
 // the name alone, and their Fire parks their own work under the name from stored.OfService, where nobody runs it.
 //
-// records.go has the stored facts, and known.go keeps a store's latest copy. rules.go, dedupe.go and collision.go
+// records.go has the stored facts, and known.go keeps a store's latest copy. The other files
 // answer questions about them. Package registrar writes the facts, and package subscription applies them in Fire.
 package owners
 
@@ -15,6 +15,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -66,7 +67,7 @@ func (r *Receiver) IsPerService() bool {
 }
 
 // Encode returns the value of a fact.
-func Encode[T Declaration | Retention](value T) string {
+func Encode[T Declaration | Retention | Removal](value T) string {
 	text, _ := json.Marshal(value) // cannot fail on the times of a clock
 	return string(text)
 }
@@ -80,6 +81,8 @@ type Records struct {
 	others     map[factKey]declared.Fact
 	retentions map[string][]serviceRetention // by event
 	services   []string
+	linked     map[string][]string // all names of a renamed receiver, by each of them
+	allowed    []declared.Fact     // see AllowsUnmatched
 }
 
 type factKey struct {
@@ -91,6 +94,7 @@ type factKey struct {
 func NewRecords(revision int64, facts []declared.Fact) *Records {
 	r := &Records{
 		Revision: revision, receivers: map[string]*Receiver{}, others: map[factKey]declared.Fact{},
+		linked:     map[string][]string{},
 		retentions: map[string][]serviceRetention{},
 	}
 	for _, fact := range facts {
@@ -108,6 +112,13 @@ func NewRecords(revision int64, facts []declared.Fact) *Records {
 			continue
 		}
 		r.others[factKey{fact.Kind, fact.Name}] = fact
+		switch {
+		case fact.Value == "":
+		case fact.Kind == FormerNameKind:
+			r.link(fact.Name, fact.Value)
+		case fact.Kind == AllowedKind, fact.Kind == DismissedKind:
+			r.allowed = append(r.allowed, fact)
+		}
 		var retention Retention
 		if fact.Kind == RetentionKind && json.Unmarshal([]byte(fact.Value), &retention) == nil && retention != (Retention{}) {
 			event, _ := stored.ServiceIn(fact.Name)
@@ -124,6 +135,17 @@ func (r *Records) Receiver(name string) *Receiver { return r.receivers[name] }
 func (r *Records) Fact(kind declared.Kind, name string) (declared.Fact, bool) {
 	fact, found := r.others[factKey{kind, name}]
 	return fact, found
+}
+
+// Facts returns all facts of such a kind, by name.
+func (r *Records) Facts(kind declared.Kind) (facts []declared.Fact) {
+	for key, fact := range r.others {
+		if key.kind == kind {
+			facts = append(facts, fact)
+		}
+	}
+	slices.SortFunc(facts, func(a, b declared.Fact) int { return strings.Compare(a.Name, b.Name) })
+	return facts
 }
 
 // Services returns the names of the services that have recorded anything.

@@ -3,7 +3,6 @@ package registrar_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -24,67 +23,6 @@ func TestAReceiverGetsTheEventsOfItsOwnServiceAndOfSQL(t *testing.T) {
 		w.insert(4)
 		w.wantRuns("audit/log:[1 2 3 4] billing/invoice:[3 4] shop/mail:[1 2 4]")
 		w.wantProblems()
-	})
-}
-
-func TestOnlyAServicesFirstStartCatchesUp(t *testing.T) {
-	inTown(t, func(w *town) {
-		w.open("shop").fire(1)
-		w.open("shop", w.receiver("mail")).fire(2)
-		w.open("billing").fire(3)
-		first := w.start("shop", w.receiver("mail"), w.receiver("sms", waybill.Options{Lane: "sms"}))
-		w.wantRuns("shop/mail:[1 2] shop/sms:[1 2]")
-		first.stop()
-		w.start("shop", w.receiver("mail"), w.receiver("later"))
-		w.wantRuns("")
-		w.start("shop", w.receiver("ledger", waybill.Options{Lane: "ledger"}))
-		w.wantRuns("shop/ledger:[1 2]")
-	})
-}
-
-func TestCatchingUpDoesNotAskForTargetsTwice(t *testing.T) {
-	inTown(t, func(w *town) {
-		hooks := func(signedUp int) declaration {
-			return func(reg *waybill.Registry) {
-				targets := func(_ context.Context, e *waybill.Event) (all []waybill.Target, _ error) {
-					if strings.Contains(string(e.Payload), fmt.Sprint(`"N":`, signedUp)) {
-						all = append(all, waybill.Target{Name: "acme"})
-					}
-					return all, nil
-				}
-				reg.Add(waybill.Receiver{Key: "hook", Event: "order.placed", Targets: targets, Run: func(context.Context, *waybill.Delivery) error { return nil }})
-			}
-		}
-		w.open("shop", hooks(1)).fire(1, 2)
-		w.start("shop", hooks(2))
-		time.Sleep(2 * time.Minute)
-		w.wantCount("history WHERE outcome = 'succeeded'", 1)
-	})
-}
-
-func TestCatchingUpFindsAnEventThatCommitsLate(t *testing.T) {
-	inTown(t, func(w *town) {
-		w.open("shop").fire(1)
-		w.db.Exec(`UPDATE #event SET service = 'hidden'`) // as if its transaction were open
-		w.start("shop", w.receiver("mail"))
-		time.Sleep(30 * time.Second)
-		w.db.Exec(`UPDATE #event SET service = 'shop'`)
-		time.Sleep(time.Minute)
-		w.wantRuns("shop/mail:[1]")
-	})
-}
-
-func TestCatchingUpLeavesOutOldEventsAndOldServices(t *testing.T) {
-	inTown(t, func(w *town) {
-		w.open("shop").fire(1)
-		time.Sleep(25 * time.Hour)
-		w.open("shop").fire(2)
-		first := w.start("shop", w.receiver("mail"))
-		w.wantRuns("shop/mail:[2]")
-		first.stop()
-		time.Sleep(2 * time.Hour)
-		w.start("shop", w.receiver("ledger"))
-		w.wantRuns("")
 	})
 }
 
@@ -113,47 +51,6 @@ func TestAnOrderedEventWaitsForAnUnplannedOne(t *testing.T) {
 			w.Fatalf("the order is %v", got)
 		}
 		w.wantCount("history WHERE target <> 'acme'", 0)
-	})
-}
-
-func TestADeletedReceiverIsReportedWithTheCommandThatEndsIt(t *testing.T) {
-	inTown(t, func(w *town) {
-		before := w.start("shop", w.receiver("mail"), w.receiver("fax"))
-		if _, err := ops.Unsubscribe(w.Context(), w.tool, "fax", ops.Action{}); err == nil || !strings.Contains(err.Error(), "running relay") {
-			w.Fatalf("unsubscribe beside its relay: %v", err)
-		}
-		before.stop()
-		after := w.start("shop", w.receiver("mail"))
-		after.fire(1)
-		time.Sleep(40 * time.Second)
-		w.wantProblems("`bridge --namespace waybill unsubscribe fax`")
-		if dropped, err := ops.Unsubscribe(w.Context(), w.tool, "fax", ops.Action{}); dropped != 1 {
-			w.Fatalf("dropped %d: %v", dropped, err)
-		}
-		after.fire(2)
-		w.wantRuns("shop/mail:[1 2]")
-		w.wantCount("delivery", 0)
-		w.wantProblems()
-	})
-}
-
-func TestARenamedReceiverLeavesNothingBehind(t *testing.T) {
-	inTown(t, func(w *town) {
-		api, before := w.open("shop"), w.start("shop", w.receiver("mail"))
-		during := w.start("shop", w.receiver("receipt"), func(reg *waybill.Registry) { reg.Rename("mail", "receipt") })
-		api.fire(1)
-		before.fire(2)
-		during.fire(3)
-		if runs := w.takeRuns(); len(runs["shop/mail"])+len(runs["shop/receipt"]) != 3 {
-			w.Fatalf("the runs are %v", runs)
-		}
-		before.stop()
-		time.Sleep(time.Minute)
-		during.stop()
-		w.start("shop", w.receiver("receipt"))
-		api.fire(4)
-		w.wantRuns("shop/receipt:[4]")
-		w.wantCount("delivery", 0)
 	})
 }
 

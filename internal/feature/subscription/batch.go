@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/replay"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -55,8 +55,10 @@ type Batch struct {
 	poolFullSince func() time.Time
 	rules         flow.Rules
 	limit         int
-	subscriptions []Row // the active ones of the receiver's names
-	records       *owners.Records
+	reg           *waybill.Registry
+	known         *Subscribers
+	// upToEvent is the newest event that may be planned while marked events are being put in line. Otherwise it is 0.
+	upToEvent int64
 
 	planned []owedPlaceholder
 	rows    []Delivery // their deliveries
@@ -119,18 +121,21 @@ func (b *Batch) Read(ctx context.Context, tables Reader, timeout time.Duration) 
 
 // next returns the new placeholders by id and then the late ones, and their events by id.
 func (b *Batch) next(ctx context.Context, tables Reader) ([]owedPlaceholder, map[int64]*waybill.Event, error) {
-	all, known, err := b.readNext(ctx, tables.Tables())
+	all, err := b.readNext(ctx, tables.Tables())
 	if err != nil || len(all) == 0 {
 		return nil, nil, err
 	}
-	b.subscriptions = slices.DeleteFunc(known.active, func(s Row) bool { return !slices.Contains(b.replay.Keys, s.receiver) })
-	b.records = known.Records
-	isOthers := func(name string) bool { return b.records.IsOthers(name, b.db.(Store).Info().Registry.Service()) }
+	isOthers := func(name string) bool { return b.known.Records.IsOthers(name, b.reg.Service()) }
 	if slices.ContainsFunc(b.replay.Keys, isOthers) { // it has just been handed over
 		return nil, nil, nil
 	}
 	b.more = len(all) >= b.limit
 	slices.SortFunc(all, func(x, y owedPlaceholder) int { return cmp.Compare(x.id, y.id) })
+	if b.upToEvent != 0 {
+		slices.SortStableFunc(all, func(x, y owedPlaceholder) int { return cmp.Compare(x.event, y.event) })
+		b.more = b.more || all[len(all)-1].event > b.upToEvent
+		all = slices.DeleteFunc(all, func(n owedPlaceholder) bool { return n.event > b.upToEvent })
+	}
 	fresh := slices.DeleteFunc(slices.Clone(all), func(n owedPlaceholder) bool { return n.late })
 	late := slices.DeleteFunc(all, func(n owedPlaceholder) bool { return !n.late })
 	placeholders := slices.Concat(fresh, late)
@@ -153,19 +158,47 @@ func (b *Batch) next(ctx context.Context, tables Reader) ([]owedPlaceholder, map
 	return placeholders, events, err
 }
 
-// readNext reads the subscriptions last. It makes its transaction the only one that plans for the receiver.
-func (b *Batch) readNext(ctx context.Context, db sqldb.Tables) (placeholders []owedPlaceholder, _ *Subscribers, err error) {
+// readNext reads the subscriptions and the marks after the placeholders. It makes its transaction the only one that plans for
+// the receiver.
+func (b *Batch) readNext(ctx context.Context, db sqldb.Tables) (placeholders []owedPlaceholder, err error) {
 	sql := feature.SQL(db)
-	receivers := stored.PlaceholderReceivers(b.replay.Keys)
-	next, args := sql.next(db, receivers)
-	var known Reading
-	read := sqldb.Query(&placeholders, scanOwed, next, args, named.Args{"receivers": receivers, "limit": b.limit})
-	locked, err := sql.lock(b.replay.Keys)(ctx, db, append([]sqldb.Statement{read}, known.Statements(db)...)...)
-	if err == nil && !locked {
-		err = ErrBusy
+	receivers, order := stored.PlaceholderReceivers(b.replay.Keys), byID
+	if b.upToEvent != 0 {
+		order = byEvent
 	}
-	return placeholders, known.Result(), err
+	next, args := sql.next(db, receivers, order)
+	var known Reading
+	var marks []unmatched.Group
+	reads := append([]sqldb.Statement{
+		sqldb.Query(&placeholders, scanOwed, next, args, named.Args{"receivers": receivers, "limit": b.limit}),
+	}, known.Statements(db)...)
+	if b.rules.Ordered && order == byID {
+		reads = append(reads, unmatched.In(db).Statement(&marks))
+	}
+	locked, err := sql.lock(b.replay.Keys)(ctx, db, reads...)
+	switch b.known = known.Result(); {
+	case err != nil:
+		return nil, err
+	case !locked:
+		return nil, ErrBusy
+	case !slices.Equal(b.known.Records.KeysOf(b.reg, b.replay.Receiver.Key), b.replay.Keys):
+		return nil, errOtherNames
+	case len(placeholders) > 0 && b.known.concernsMarks(marks, b.replay.Keys):
+		return nil, errMarks
+	}
+	return placeholders, nil
 }
+
+// errOtherNames ends a batch that hasn't locked and read all names of its receiver, because a rename has just been recorded.
+var errOtherNames = errors.New("the receiver has other names now")
+
+// order is how a planner reads new placeholders.
+type order string
+
+const (
+	byID    order = `id`
+	byEvent order = `event_id, id`
+)
 
 // plan returns the deliveries of an event, or a failure with an error.
 //
@@ -258,7 +291,7 @@ func (b *Batch) Write(ctx context.Context, tables Writer) error {
 	if rows, err = withoutExisting(ctx, tables, events, rows); err != nil || len(rows) == 0 {
 		return err
 	}
-	if err := b.keepFormerNames(ctx, tables, rows); err != nil {
+	if err := b.chooseNames(ctx, tables, rows); err != nil {
 		return err
 	}
 	err = tables.Insert(ctx, rows)
@@ -294,31 +327,4 @@ func withoutExisting(ctx context.Context, tables Writer, events []int64, rows []
 		}
 		return hasAny[row.Event]
 	}), nil
-}
-
-// keepFormerNames keeps the order of a renamed receiver, because order holds only within one name. All rows get a
-// former name while it has a subscription, because a release that knows only that name may be running. After that,
-// each key moves to the new name as soon as it has no work under the former one.
-func (b *Batch) keepFormerNames(ctx context.Context, tables Writer, rows []Delivery) error {
-	if !b.rules.Ordered {
-		return nil
-	}
-	for _, former := range b.replay.Keys[1:] {
-		var keys []string
-		for _, row := range rows {
-			keys = append(keys, row.Target)
-		}
-		if !slices.ContainsFunc(b.subscriptions, func(s Row) bool { return s.receiver == former }) {
-			var err error
-			if keys, err = tables.KeysWithWork(ctx, former, keys); err != nil {
-				return err
-			}
-		}
-		for i := range rows {
-			if slices.Contains(keys, rows[i].Target) {
-				rows[i].Receiver = former
-			}
-		}
-	}
-	return nil
 }

@@ -3,6 +3,7 @@ package subscription
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -54,11 +55,12 @@ func (b *Batch) undeclared(p owedPlaceholder, event *waybill.Event) (failure fai
 		patience time.Duration // a record only lacks an event once no running process declares it, so it needs none
 	}
 	var sources []source
-	for _, s := range b.subscriptions {
-		sources = append(sources, source{s.events, shortPatience})
-	}
-	if recorded := b.records.Receiver(b.replay.Receiver.Key); recorded != nil && sources == nil {
-		sources = append(sources, source{recorded.Events, 0})
+	for _, name := range b.replay.Keys {
+		if i := slices.IndexFunc(b.known.active, func(row Row) bool { return row.receiver == name }); i >= 0 {
+			sources = append(sources, source{b.known.active[i].events, shortPatience})
+		} else if recorded := b.known.Records.Receiver(name); recorded != nil {
+			sources = append(sources, source{recorded.Events, 0})
+		}
 	}
 	for _, s := range sources {
 		for name, lackedSince := range s.events {

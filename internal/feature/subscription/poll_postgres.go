@@ -28,7 +28,7 @@ func pollPostgres(db sqldb.Tables, reg *waybill.Registry, receivers []string, fo
 		position.endPoll(poll)
 		err := json.Unmarshal(names, found)
 		for i, name := range *found {
-			(*found)[i] = plannedFor(reg, name)
+			(*found)[i] = plannedFor(db, reg, name)
 		}
 		return err
 	}
@@ -36,8 +36,8 @@ func pollPostgres(db sqldb.Tables, reg *waybill.Registry, receivers []string, fo
 	return sqldb.Statement{Text: postgresPoll, Args: []any{args}, Reset: func() {}, Each: each}
 }
 
-func nextPostgres(db sqldb.Tables, _ []string) (string, named.Args) {
-	return postgresNext, named.Args{"from": sqldb.Remembered[position](db).current()}
+func nextPostgres(db sqldb.Tables, _ []string, by order) (string, named.Args) {
+	return postgresNext(by), named.Args{"from": sqldb.Remembered[position](db).current()}
 }
 
 // position is the id from which PostgreSQL reads new placeholders. It follows the rule of the position in package

@@ -11,7 +11,8 @@ import (
 )
 
 var mysql = statements{
-	all: `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
+	newestEvent: `SELECT COALESCE(max(id), 0) FROM waybill_event`,
+	all:         `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
 	// The INSERT locks an existing row for writing. INSERT IGNORE would share it, and two relays would deadlock.
 	write: `
 INSERT INTO waybill_subscription (` + columns + `)
@@ -84,8 +85,10 @@ const (
 	mysqlIsLate = `(available_at <= @now AND (attempts > 0 OR
        (SELECT 1 FROM waybill_history FORCE INDEX (by_delivery) WHERE delivery_id = p.id LIMIT 1) IS NOT NULL))`
 
-	mysqlNext = `
-(SELECT ` + owedColumns + `, false, @now` + mysqlNew + ` ORDER BY id LIMIT @limit)
+	// mysqlNextNew and mysqlNextRest surround the order.
+	mysqlNextNew = `
+(SELECT ` + owedColumns + `, false, @now` + mysqlNew + ` ORDER BY `
+	mysqlNextRest = ` LIMIT @limit)
  UNION ALL
 (SELECT ` + owedColumns + `, false, @now` + mysqlTimed + ` AND NOT ` + mysqlIsLate + ` ORDER BY id LIMIT @limit)
  UNION ALL
@@ -116,11 +119,11 @@ func lockMySQL(keys []string) sqldb.Lock {
 	return sqldb.NamedLock(names...)
 }
 
-func nextMySQL(_ sqldb.Tables, receivers []string) (string, named.Args) {
-	return mysqlForEach(receivers, mysqlNext)
+func nextMySQL(_ sqldb.Tables, receivers []string, by order) (string, named.Args) {
+	return mysqlForEach(receivers, mysqlNextNew+string(by)+mysqlNextRest)
 }
 
-func pollMySQL(_ sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
+func pollMySQL(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
 	text, args := mysqlForEach(receivers, mysqlPoll)
-	return sqldb.Query(found, scanPlannedFor(reg), text, args)
+	return sqldb.Query(found, scanPlannedFor(db, reg), text, args)
 }

@@ -7,7 +7,8 @@ import (
 )
 
 var postgres = statements{
-	all: `SELECT ` + columns + ` FROM waybill.subscription ORDER BY receiver COLLATE "C"`,
+	newestEvent: `SELECT COALESCE(max(id), 0) FROM waybill.event`,
+	all:         `SELECT ` + columns + ` FROM waybill.subscription ORDER BY receiver COLLATE "C"`,
 	write: `
 INSERT INTO waybill.subscription AS s (` + columns + `)
 VALUES (@receiver::text, @revision::bigint, @lane::text, @events::text::json, @since::timestamptz,
@@ -66,7 +67,7 @@ UPDATE waybill.delivery
 // the due time of its event instead of the value of a new one: see stored.PlaceholderPrefix.
 const (
 	postgresPending = `FROM waybill.delivery WHERE receiver = r.name AND status = 'pending' AND available_at`
-	postgresNew     = postgresPending + ` = ` + stored.PostgresOwnKey + ` AND id >= @from::bigint ORDER BY available_at, id`
+	postgresNew     = postgresPending + ` = ` + stored.PostgresOwnKey + ` AND id >= @from::bigint ORDER BY available_at, `
 	postgresDue     = postgresPending + ` <= now() ORDER BY available_at, id`
 	postgresTimed   = postgresPending + ` < ` + stored.PostgresOwnKey + ` AND attempts = 0
 	    ORDER BY available_at, id`
@@ -77,10 +78,11 @@ const (
 const postgresIsLate = `(available_at <= now()
            AND (attempts > 0 OR EXISTS (SELECT FROM waybill.history WHERE delivery_id = p.id OFFSET 0)))`
 
-const postgresNext = `
+func postgresNext(by order) string {
+	return `
 SELECT placeholder.*, now() FROM unnest(@receivers::text[]) AS r (name)
  CROSS JOIN LATERAL (
-       (SELECT ` + owedColumns + `, false AS late ` + postgresNew + ` LIMIT @limit::integer)
+       (SELECT ` + owedColumns + `, false AS late ` + postgresNew + string(by) + ` LIMIT @limit::integer)
         UNION ALL
        (SELECT ` + owedColumns + `, false
           FROM (SELECT * FROM (SELECT * ` + postgresTimed + ` OFFSET 0) AS timed ORDER BY id OFFSET 0) AS p
@@ -88,6 +90,7 @@ SELECT placeholder.*, now() FROM unnest(@receivers::text[]) AS r (name)
         UNION ALL
        (SELECT ` + owedColumns + `, true
           FROM (SELECT * ` + postgresDue + ` LIMIT @limit::integer) AS p WHERE ` + postgresIsLate + `)) AS placeholder`
+}
 
 // postgresPoll returns the receivers that have placeholders to plan, and the fields of polled. It has no
 // EXISTS, because that would ignore the order and could choose another index. A timed placeholder moves the position to
@@ -95,7 +98,7 @@ SELECT placeholder.*, now() FROM unnest(@receivers::text[]) AS r (name)
 const postgresPoll = `
 WITH found AS MATERIALIZED (
     SELECT name,
-           COALESCE((SELECT 0 ` + postgresTimed + ` LIMIT 1), (SELECT id ` + postgresNew + ` LIMIT 1)) AS first,
+           COALESCE((SELECT 0 ` + postgresTimed + ` LIMIT 1), (SELECT id ` + postgresNew + `id LIMIT 1)) AS first,
            (SELECT id ` + postgresDue + ` LIMIT 1) AS due
       FROM unnest(@receivers::text[]) AS r (name)
 )

@@ -8,7 +8,8 @@ import (
 )
 
 var sqlite = statements{
-	all: `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
+	newestEvent: `SELECT COALESCE(max(id), 0) FROM waybill_event`,
+	all:         `SELECT ` + columns + ` FROM waybill_subscription ORDER BY receiver`,
 	write: `
 INSERT INTO waybill_subscription (` + columns + `)
 VALUES (@receiver, @revision, @lane, @events, @since, @served_at, false)
@@ -43,7 +44,7 @@ UPDATE ` + sqliteDueIndex + ` SET available_at = ` + stored.MicrosOwnKey + `
 	anyPlaceholder: `
 SELECT id FROM ` + sqliteDueIndex + ` WHERE receiver IN (SELECT value FROM json_each(@unplanned)) AND status = 'pending' LIMIT 1`,
 	lock: func([]string) sqldb.Lock { return sqldb.FileLock },
-	next: func(sqldb.Tables, []string) (string, named.Args) { return sqliteNext, nil },
+	next: func(_ sqldb.Tables, _ []string, by order) (string, named.Args) { return sqliteNext(by), nil },
 	postponePlaceholder: `
 UPDATE waybill_delivery
    SET attempts = attempts + 1, starts = starts + 1, last_error = @error,
@@ -72,15 +73,17 @@ SELECT ` + owedColumns + `, ` + sqliteIsLate + `, @now
 )
 
 // sqliteNext is one statement for all receivers, because it needs one snapshot.
-const sqliteNext = sqliteSelectOwed + `
- WHERE id IN (` + sqlitePending + ` = ` + stored.MicrosOwnKey + ` ORDER BY id LIMIT @limit)
+func sqliteNext(by order) string {
+	return sqliteSelectOwed + `
+ WHERE id IN (` + sqlitePending + ` = ` + stored.MicrosOwnKey + ` ORDER BY ` + string(by) + ` LIMIT @limit)
  UNION ALL` + sqliteSelectOwed + `
  WHERE id IN (` + sqlitePending + sqliteTimed + ` AND NOT ` + sqliteIsLate + ` ORDER BY id LIMIT @limit)
  UNION ALL` + sqliteSelectOwed + `
  WHERE id IN (` + sqlitePending + ` <= @now ORDER BY available_at, id LIMIT @limit) AND ` + sqliteIsLate
+}
 
-func pollSQLite(_ sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
-	return sqldb.Query(found, scanPlannedFor(reg), sqlitePoll, named.Args{"receivers": receivers})
+func pollSQLite(db sqldb.Tables, reg *waybill.Registry, receivers []string, found *[]string) sqldb.Statement {
+	return sqldb.Query(found, scanPlannedFor(db, reg), sqlitePoll, named.Args{"receivers": receivers})
 }
 
 // sqlitePoll returns the @receivers that have placeholders to plan.

@@ -20,7 +20,8 @@
 //     the event to it. A renamed receiver serves the placeholders of all its names.
 //
 // This file decides when to plan. table.go and row.go keep the subscriptions, and plan.go begins the planning. The
-// stores call fire.go in Fire, and Poll in a relay's poll.
+// stores call fire.go in Fire, and Poll in a relay's poll. rename.go keeps the order of a renamed receiver, and marks.go
+// is about the events that nobody receives.
 package subscription
 
 import (
@@ -139,7 +140,7 @@ func (p *Planner) Run(ctx context.Context) {
 func (p *Planner) Once(ctx context.Context) {
 	var names, found []string
 	for key := range p.subscribers {
-		names = append(names, stored.PlaceholderReceivers(p.store.Info().Registry.Keys(key))...)
+		names = append(names, stored.PlaceholderReceivers(owners.Of(p.table.db).Records().KeysOf(p.store.Info().Registry, key))...)
 	}
 	if names == nil {
 		return
@@ -222,7 +223,8 @@ func (p *Planner) serve(ctx context.Context, s *subscriber) (last Planned, ok bo
 
 // confirm writes a subscription at the start, and then checks it at each confirmEvery.
 func (p *Planner) confirm(ctx context.Context, s *subscriber) error {
-	starting := s.confirmed.IsZero()
+	removal, _, _ := owners.Of(p.table.db).Records().Removal(s.key)
+	starting := s.confirmed.IsZero() || removal.At.After(s.confirmed) // that removal didn't know of this process
 	if !s.subscribes || !p.runs(s) || (!starting && time.Since(s.confirmed) < confirmEvery) {
 		return nil
 	}

@@ -37,17 +37,24 @@ func showErrors(f Finding) Button {
 	return Button{"Show the errors", "errors?" + form.Encode(), Everyone}
 }
 
-func missedButtons(f Finding) []Button {
-	form := f.form()
+func replayButtons(f Finding) []Button {
+	if f.IsBeyondRepair {
+		return dismissButton(f)
+	}
+	form, text := f.form(), "Replay the gap"
 	form.Set("since", f.Since.UTC().Format(time.RFC3339)) // not the events from before the problem
 	form.Set("all_receivers", strconv.FormatBool(f.Receiver() == ""))
-	replay := Button{"Replay " + words.Count(f.Deliveries, "event", "events"), "replay?" + form.Encode(), Operators}
-	return append([]Button{replay}, dismissButton(f)...)
+	if f.Deliveries > 0 {
+		text = "Replay " + words.Count(f.Deliveries, "event", "events")
+	}
+	return append([]Button{{text, "replay?" + form.Encode(), Operators}}, dismissButton(f)...)
 }
 
 func dismissButton(f Finding) []Button {
 	form := f.form()
-	form.Set("kind", string(f.Kind))
+	if form.Set("kind", string(f.Kind)); f.Event != "" {
+		form.Del("receiver")
+	}
 	return []Button{{"Dismiss", "dismiss?" + form.Encode(), Operators}}
 }
 

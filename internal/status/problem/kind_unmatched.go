@@ -1,117 +1,126 @@
 package problem
 
 import (
-	"cmp"
+	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"time"
 
-	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/feature/missed"
+	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/words"
+	"github.com/waybill-go/waybill/store"
 )
 
 const Unmatched Kind = "unmatched"
 
 var unmatchedKind = definition{
 	Kind:      Unmatched,
-	Meaning:   "Events have a name that no receiver of their service listens for, and no subscriber either.",
-	Reporters: []reporter{unmatched},
-	Remedy:    replayUnmatched,
-	Buttons:   missedButtons,
+	Meaning:   "Events were fired while no receiver of their service listened for their name, and no subscriber either.",
+	Reads:     unmatchedRows,
+	Reporters: []reporter{unmatchedEvents},
+	Buttons:   replayButtons,
 }
+
+var unmatchedRows = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (read.Unreceived, error) {
+	found, err := read.UnreceivedOf(ctx, st)
+	return found, s.UnlessDenied(err)
+})
 
 // maxUnmatched limits the problems, because a producer can put an id into each name.
 const maxUnmatched = 5
 
-// unmatched finds the events that no receiver matches. Each name is one problem, the oldest first.
-func unmatched(s *read.State) (found []Finding) {
-	names := unmatchedNames(s)
+// unmatchedEvents makes each name one problem, the oldest first.
+func unmatchedEvents(s *read.State) (found []Finding) {
+	u := unmatchedRows.In(s)
+	names := joinOpen(u.Open, func(o unmatched.Open) (key [3]string, counts bool) {
+		return [3]string{o.Name, o.Receiver, string(o.Cause)}, o.Cause != unmatched.Removed
+	})
 	for _, name := range names[:min(len(names), maxUnmatched)] {
-		rows := words.Count(name.Events, "event", "events")
-		if name.Partial {
-			rows = "at least " + rows
-		}
-		one := Finding{
-			Kind: Unmatched, Event: name.Name, Since: name.Since, Deliveries: name.Events,
-			What: fmt.Sprintf("%s named %s matched no receiver since %s", rows, phrase.Brief(name.Name), s.Clock(name.Since)),
-		}
-		if len(names) > maxUnmatched {
-			one.What += fmt.Sprintf("; it is one of %d such names", len(names))
-		}
-		if name.Pruned > 0 {
-			one.Details = []string{fmt.Sprintf("Pruning has since deleted %d of these events or their payloads.", name.Pruned)}
-		}
-		if name.Pruned == name.Events && !name.Partial {
-			one.Remedy = Remedy{
-				Advice:  "Fire the events again if you still need them, then dismiss this problem:",
-				Command: dismissUnmatched(name.Name),
-			}
+		one := describeUnmatched(s, u, name)
+		if all := len(names) + u.Uncounted; all > maxUnmatched {
+			one.What += fmt.Sprintf("; it is one of %d such names", all)
 		}
 		found = append(found, one)
 	}
 	return found
 }
 
-// unmatchedName counts the events with a name that no receiver matches.
-type unmatchedName struct {
-	Name           string
-	Events, Pruned int64
-	Since          time.Time
-	Partial        bool // there can be more
-}
-
-// unmatchedNames returns those names, the oldest first. It leaves out the events that a receiver of another program
-// has missed, because that is the better diagnosis.
-func unmatchedNames(s *read.State) (names []*unmatchedName) {
-	all := cmp.Or(s.Misses[""], &read.Misses{})
-	events := maps.Clone(all.ByEvent)
-	for _, misses := range s.Misses {
-		for id := range misses.ByEvent {
-			if id.Kind != missed.Unmatched {
-				delete(events, read.MissID{Kind: missed.Unmatched, Event: id.Event})
-			}
+// joinOpen adds up the groups that have the same key, and sorts them by age.
+func joinOpen(groups []unmatched.Open, keyOf func(unmatched.Open) (key [3]string, counts bool)) (joined []unmatched.Open) {
+	places := map[[3]string]int{}
+	for _, o := range slices.SortedStableFunc(slices.Values(groups), func(a, b unmatched.Open) int { return a.Since.Compare(b.Since) }) {
+		key, counts := keyOf(o)
+		if i, isKnown := places[key]; isKnown && counts {
+			joined[i].Events, joined[i].Pruned = joined[i].Events+o.Events, joined[i].Pruned+o.Pruned
+			joined[i].Partial = joined[i].Partial || o.Partial
+		} else if counts {
+			places[key], joined = len(joined), append(joined, o)
 		}
 	}
-	byName := map[string]*unmatchedName{}
-	var first time.Time
-	byID := func(a, b missed.Miss) int { return cmp.Compare(a.EventID, b.EventID) }
-	for _, miss := range slices.SortedFunc(maps.Values(events), byID) {
-		name := byName[miss.Event]
-		if name == nil {
-			name = &unmatchedName{Name: miss.Event, Partial: all.Partial}
-			byName[miss.Event], names = name, append(names, name)
+	return joined
+}
+
+func countEvents(o unmatched.Open) string {
+	if o.Partial {
+		return "at least " + words.Count(o.Events, "event", "events")
+	}
+	return words.Count(o.Events, "event", "events")
+}
+
+func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Finding {
+	f := Finding{Kind: Unmatched, Event: o.Name, Since: o.Since, Deliveries: o.Events}
+	events, since := countEvents(o)+" named "+phrase.Brief(o.Name), s.Clock(o.Since)
+	dismiss := "bridge dismiss unmatched --event-name " + escape.Shell(o.Name)
+	ofName := " --event-name " + escape.Shell(o.Name) + command.SinceFlag(o.Since)
+	if o.Pruned > 0 {
+		f.Details = []string{fmt.Sprintf("Pruning has since deleted %d of these events or their payloads.", o.Pruned)}
+	}
+	switch o.Cause {
+	case unmatched.NoReceiver:
+		f.What = fmt.Sprintf("%s matched no receiver since %s", events, since)
+		f.Details = append(f.Details, otherServices(u, o))
+		deploy := "deploy its receiver, then replay the events:"
+		if o.IsNew() {
+			deploy = "deploy its receiver. If that starts before " + s.Clock(o.NewUntil) + ", it gets the events by itself. " +
+				"After that, you have to replay them:"
 		}
-		name.Events++
-		if miss.Pruned {
-			name.Pruned++
+		f.Remedy = Remedy{
+			Advice: "If the name is wrong, fire the events again with the right one and run `" + dismiss + "`. " +
+				"If this event doesn't need a receiver, add --always to that command, or declare it with AllowUnmatched. Otherwise, " + deploy,
+			Command: "bridge replay --all-receivers" + ofName,
 		}
-		name.Since, first = clock.EarliestSet(name.Since, miss.RecordedAt), clock.EarliestSet(first, miss.RecordedAt)
-		if all.Partial { // its first event may be among those that were not read
-			name.Since = first
+	case unmatched.Missed:
+		f.Receivers = []string{s.Renames.Current(o.Receiver)}
+		f.What = fmt.Sprintf("%s missed %s since %s", f.Receivers[0], events, since)
+		f.Remedy = Remedy{
+			Advice:  "If it doesn't need them, run `" + dismiss + "`. Otherwise, replay them:",
+			Command: "bridge replay" + command.ReceiverFlag(f.Receivers[0]) + ofName,
+		}
+	default:
+		f.What = fmt.Sprintf("%s got %s without a key since %s, so they may have run out of order", o.Receiver, events, since)
+		f.Remedy = Remedy{"Check the destination's data, then dismiss this problem:", dismiss}
+	}
+	if o.Pruned == o.Events && !o.Partial && o.Cause != unmatched.Unordered {
+		f.Remedy = Remedy{"Fire the events again if you still need them, then dismiss this problem:", dismiss}
+	}
+	if f.Remedy.Command == dismiss {
+		f.IsBeyondRepair = true
+	}
+	return f
+}
+
+// otherServices points out a receiver that would get the events if it had the same service, which is easy to get wrong.
+func otherServices(u read.Unreceived, o unmatched.Open) string {
+	for _, name := range u.Known.Receivers(o.Name, "") {
+		if r := u.Known.Records.Receiver(name); r != nil && o.Service != "" && !u.Known.Records.Same(r.Service, o.Service) &&
+			!u.Known.Subscribes(name, o.Name) && !slices.Contains(r.Names, "*") {
+			return fmt.Sprintf("The service %[1]s has fired them, but %[2]s belongs to the service %[3]s. If those are meant to be one "+
+				"service, join them with bridge hand-over --from %[3]s --to %[1]s. Otherwise %[2]s needs Subscribe to get them.",
+				o.Service, name, r.Service)
 		}
 	}
-	return names
-}
-
-func replayUnmatched(f Finding) Remedy {
-	advice := "If the name is wrong, fire the events again with the right one and run `" + dismissUnmatched(f.Event) +
-		"`. If this event doesn't need a receiver, add --always to that command. " +
-		"Otherwise, deploy its receiver, then replay the events:"
-	return Remedy{advice, replayNamed(f.Event, f.Since)}
-}
-
-// replayNamed creates the missing deliveries of the events with a name since a time.
-func replayNamed(event string, since time.Time) string {
-	return "bridge replay --all-receivers --event-name " + escape.Shell(event) + command.SinceFlag(since)
-}
-
-// dismissUnmatched ends the problem about the events with a name.
-func dismissUnmatched(event string) string {
-	return "bridge dismiss unmatched --event-name " + escape.Shell(event)
+	return ""
 }

@@ -36,6 +36,7 @@ const Undeclared Kind = "undeclared"
 var undeclaredKind = definition{
 	Kind:    Undeclared,
 	Meaning: "Deliveries have been waiting for 2 minutes, and no running process declares their receiver.",
+	Reads:   heldUp,
 	Effect:  NamesState,
 	Remedy: always("Deploy the release or the receivers file that declares the receiver. To list the processes:",
 		command.Processes),
@@ -179,7 +180,7 @@ func undeclared(s *read.State, l lack, waiting []*read.Receiver) Finding {
 		found.What = phrase.NoOutbox(keys...) + ": " + wait
 		found.Remedy = startOutbox(keys)
 	}
-	return found
+	return ifDeleted(s, found, waiting)
 }
 
 // absentSubscribers finds work that waits while a receiver's program is down, or after the receiver was deleted. Other
@@ -198,16 +199,12 @@ func absentSubscribers(s *read.State, open []*read.Receiver) []Finding {
 		since = clock.EarliestSet(since, r.UnplannedSince)
 	}
 	keys := read.KeysOf(waiting)
-	otherwise := ""
-	if i := slices.IndexFunc(waiting, func(r *read.Receiver) bool { return r.Unplanned > 0 && !s.Declares(r.Key) }); i >= 0 {
-		otherwise = "If you have removed " + waiting[i].Key + " on purpose, run `" + unsubscribe(waiting[i].Key) + "`"
-	}
-	return []Finding{{
-		Kind: NoRelay, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries, Otherwise: otherwise,
+	return []Finding{ifDeleted(s, Finding{
+		Kind: NoRelay, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries,
 		What: phrase.NoRelayFor(keys...) + ": " + waitText(s, since, deliveries),
 		Remedy: Remedy{
-			Advice:  "Nothing is lost. Start a relay in the receiver's program. To list the subscriptions:",
+			Advice:  "Start a relay in the receiver's program, which then gets these events. To list the subscriptions:",
 			Command: command.Subscriptions,
 		},
-	}}
+	}, waiting)}
 }

@@ -75,16 +75,17 @@ func forReceiver(advice string, line func(receiver string) string) func(Finding)
 
 // Finding is one occurrence of a problem.
 type Finding struct {
-	Kind       Kind
-	Receivers  []string // can be empty
-	Lane       string   // empty if it concerns several
-	Since      time.Time
-	Deliveries int64  // how many wait or failed because of it
-	Delivery   int64  // the failed one, if only one key is blocked
-	Batch      int64  // the one that is blocked
-	Target     string // the key that is paused
-	Event      string // the name that no receiver matches
-	RetryNow   bool   // the command ends the wait of pending deliveries
+	Kind           Kind
+	Receivers      []string // can be empty
+	Lane           string   // empty if it concerns several
+	Since          time.Time
+	Deliveries     int64  // how many wait or failed because of it
+	Delivery       int64  // the failed one, if only one key is blocked
+	Batch          int64  // the one that is blocked
+	Target         string // the key that is paused
+	Event          string // the name that no receiver matches
+	IsBeyondRepair bool   // its events can only be dismissed
+	RetryNow       bool   // the command ends the wait of pending deliveries
 
 	HasFired    bool // some of the receiver's failures have fired a failure event
 	Unavailable bool // the deliveries continue by themselves when their destination is back

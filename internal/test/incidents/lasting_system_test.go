@@ -15,7 +15,7 @@ func TestProblemsThatNeedAPersonLast(t *testing.T) {
 	t.Parallel()
 	lasting := []problem.Kind{
 		problem.Blocked, problem.BatchBlocked, problem.BatchOverdue, problem.IncomingFailed, problem.Unplanned, problem.Paused,
-		problem.Missed, problem.MissedPruned, problem.Unmatched, problem.Unordered, problem.Undeclared, problem.Abandoned,
+		problem.Removed, problem.CameBack, problem.Unmatched, problem.Undeclared, problem.Abandoned,
 		problem.ScheduleFailing, problem.FailureUnreceived,
 	}
 	for _, incident := range All(t) {

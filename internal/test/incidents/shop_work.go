@@ -11,10 +11,10 @@ import (
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
-	"github.com/waybill-go/waybill/internal/feature/missed"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -57,10 +57,11 @@ func (s *Shop) plan() {
 	planner.Once(s.t.Context())
 }
 
-// recordMisses reports all events as a relay of 0.14.0 would.
-func (s *Shop) recordMisses(kind missed.Kind) {
-	s.Exec(`INSERT INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
-		SELECT ?, ?, id, name, recorded_at, true FROM waybill_event`, s.Receiver, string(kind))
+// recordMisses reports all events for the shop's receiver.
+func (s *Shop) recordMisses(cause unmatched.Cause) {
+	s.Exec(`DELETE FROM waybill_unmatched`)
+	s.Exec(`INSERT INTO waybill_unmatched (receiver, cause, event_id, name, service, recorded_at, given_to)
+		SELECT ?, ?, id, name, '', recorded_at, '' FROM waybill_event`, s.Receiver, string(cause))
 }
 
 // register records the receiver for the shop, as its relay does.

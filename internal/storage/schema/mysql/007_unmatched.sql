@@ -33,6 +33,7 @@ SELECT event_id, receiver, CASE kind WHEN 'unmatched' THEN '' ELSE kind END, m.e
 INSERT IGNORE INTO waybill_old_name (name, service)
 SELECT DISTINCT name, service FROM waybill_unmatched WHERE receiver = '' AND NOT EXISTS (SELECT 1 FROM waybill_version WHERE version = 7);
 INSERT IGNORE INTO waybill_declaration (kind, name, service, value, declared_at)
-SELECT DISTINCT 'dismissed_always', event, '', 'true', UNIX_TIMESTAMP() * 1000000 FROM waybill_missed WHERE kind = 'expected';
+SELECT DISTINCT 'dismissed_always', event, '', 'true', UNIX_TIMESTAMP() * 1000000 FROM waybill_missed WHERE kind = 'expected'
+   AND NOT EXISTS (SELECT 1 FROM waybill_version WHERE version = 7);
 
 INSERT IGNORE INTO waybill_version VALUES (7);

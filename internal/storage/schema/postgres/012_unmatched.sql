@@ -12,12 +12,13 @@ CREATE TABLE IF NOT EXISTS waybill.unmatched (
     given_hash  bigint      NOT NULL DEFAULT 0,  -- stands for given_to in the index
     given_at    timestamptz,                     -- when its first receiver got it, not counting those for "*"
     PRIMARY KEY (event_id, receiver),
-    CONSTRAINT role_may_fire CHECK (has_any_column_privilege('waybill.event'::regclass, 'INSERT'))
+    CONSTRAINT role_may_fire CHECK (has_any_column_privilege('waybill.event'::regclass, 'INSERT') OR
+                                    has_any_column_privilege('waybill.delivery'::regclass, 'UPDATE'))
 ) WITH (autovacuum_vacuum_scale_factor = 0.02, vacuum_truncate = false); -- a truncation would block Fire
 CREATE INDEX IF NOT EXISTS unmatched_group ON waybill.unmatched (receiver, cause, name, service, given_hash, event_id);
 
 -- Fire writes this table, so roles that get the grants of an earlier release need it too. The constraint role_may_fire
--- limits the grant to those that may insert events.
+-- limits the grant to those that may insert events or change deliveries.
 GRANT INSERT ON waybill.unmatched TO PUBLIC;
 
 -- The names whose unmatched events never run by themselves.
@@ -60,6 +61,7 @@ SELECT DISTINCT name, service FROM waybill.unmatched WHERE receiver = '' AND NOT
     ON CONFLICT DO NOTHING;
 INSERT INTO waybill.declaration (kind, name, service, value, declared_at)
 SELECT DISTINCT 'dismissed_always', event, '', 'true', now() FROM waybill.missed WHERE kind = 'expected'
+   AND NOT EXISTS (SELECT 1 FROM waybill.version WHERE version = '12')
     ON CONFLICT DO NOTHING;
 
 INSERT INTO waybill.version SELECT '12' EXCEPT SELECT version FROM waybill.version;

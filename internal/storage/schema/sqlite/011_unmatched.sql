@@ -32,6 +32,7 @@ SELECT event_id, receiver, CASE kind WHEN 'unmatched' THEN '' ELSE kind END, m.e
 INSERT OR IGNORE INTO waybill_old_name (name, service)
 SELECT DISTINCT name, service FROM waybill_unmatched WHERE receiver = '' AND NOT EXISTS (SELECT 1 FROM waybill_schema WHERE version = 13);
 INSERT OR IGNORE INTO waybill_declaration (kind, name, service, value, declared_at)
-SELECT DISTINCT 'dismissed_always', event, '', 'true', unixepoch() * 1000000 FROM waybill_missed WHERE kind = 'expected';
+SELECT DISTINCT 'dismissed_always', event, '', 'true', unixepoch() * 1000000 FROM waybill_missed WHERE kind = 'expected'
+   AND NOT EXISTS (SELECT 1 FROM waybill_schema WHERE version = 13);
 
 INSERT INTO waybill_schema SELECT 13 EXCEPT SELECT version FROM waybill_schema;

@@ -1,0 +1,44 @@
+package owners
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/feature/declared"
+)
+
+// RemovedKind is the fact that a receiver has been removed. The value is a Removal. It stays when the receiver comes back,
+// which is why waybill.Registry.Remove only acts once.
+const RemovedKind declared.Kind = "removed"
+
+// Removal describes the last removal of a receiver.
+type Removal struct {
+	At time.Time `json:"at"`
+	// DueBefore is the time before which cancelled work must have been due to be reported. It is zero if none is.
+	DueBefore time.Time `json:"due_before,omitzero"`
+	// The gap is made of the events that the receiver didn't get. A replay has to begin at GapSince.
+	GapSince time.Time `json:"gap_since"`
+	GapAfter int64     `json:"gap_after"` // the newest event at the removal
+	HadWork  bool      `json:"had_work,omitempty"`
+
+	Back   time.Time `json:"back,omitzero"`     // when a relay or worker found it declared again
+	HasGap bool      `json:"has_gap,omitempty"` // since then, until an operator replays or dismisses it
+}
+
+// Removal returns the last removal of a receiver, and its fact.
+func (r *Records) Removal(name string) (removal Removal, fact declared.Fact, found bool) {
+	fact, found = r.Fact(RemovedKind, name)
+	return removal, fact, found && json.Unmarshal([]byte(fact.Value), &removal) == nil
+}
+
+// HasGap reports whether a receiver is back after a removal, and an operator has yet to decide about what it has missed.
+func (r *Records) HasGap(name string) bool {
+	removal, _, found := r.Removal(name)
+	return found && !r.IsRemoved(name) && (removal.HasGap || removal.Back.IsZero()) // release 0.15.0 doesn't note its return
+}
+
+// IsRemoved reports whether a receiver has been removed, and no relay or worker has declared it since.
+func (r *Records) IsRemoved(name string) bool {
+	_, found := r.Fact(RemovedKind, name)
+	return found && (r.Receiver(name) == nil || r.Receiver(name).Lane == "")
+}

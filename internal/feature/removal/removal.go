@@ -1,0 +1,186 @@
+// Package removal deletes a receiver, for waybill.Registry.Remove and for operators.
+//
+// A removal has two steps, because the second can take long. Begin empties the receiver's record, so that Fire stops writing
+// rows for it, and records the removal. Sweep then cancels its waiting work. That can be repeated, which also catches the
+// rows of transactions that were open, and of programs that have 0.15.0.
+package removal
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/feature/unmatched"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+const (
+	rowsAtOnce = 500
+	// gapMargin allows for transactions that began before the removal, because an event has the time of its transaction.
+	gapMargin = time.Hour
+	// checkedEvents is the longest gap whose events are read to find out whether the receiver has missed any.
+	checkedEvents = 10_000
+)
+
+// Names returns a receiver's name together with its former ones, whose rows are its work too.
+func Names(records *owners.Records, name string) []string {
+	return append([]string{name}, records.Linked(name)...)
+}
+
+// Begin removes a receiver, which may only have rows and no record. The status will report the work that was due before dueBefore.
+func Begin(ctx context.Context, st store.Store, records *owners.Records, name string, dueBefore time.Time) error {
+	db, recorded := st.Tables(), cmp.Or(records.Receiver(name), &owners.Receiver{})
+	now, err := st.Now(ctx)
+	if err != nil {
+		return err
+	}
+	removal := owners.Removal{At: now, DueBefore: dueBefore, GapSince: clock.Latest(recorded.Added, now.Add(-gapMargin))}
+	if removal.GapAfter, err = subscription.NewestEvent(ctx, db); err != nil {
+		return err
+	}
+	var changes []sqldb.Statement
+	for _, name := range Names(records, name) {
+		rows, err := waiting(ctx, db, name)
+		if err != nil {
+			return err
+		}
+		removal.HadWork = removal.HadWork || len(rows) > 0
+		if own := records.Receiver(name); own == nil || records.Same(own.Service, recorded.Service) {
+			fact := declared.Fact{Kind: owners.RemovedKind, Name: name, Service: recorded.Service, Value: owners.Encode(removal)}
+			changes = append(changes, subscription.Ending(db, name), fact.Set(db))
+			if own != nil {
+				changes = append(changes, own.Update(db, owners.Encode(owners.Declaration{})))
+			}
+		}
+	}
+	return owners.Write(ctx, db, changes...)
+}
+
+// row is an unfinished delivery or placeholder.
+type row struct {
+	id, event int64
+	dueAt     time.Time
+}
+
+// waiting returns the first pending rows of a name.
+func waiting(ctx context.Context, db sqldb.Tables, name string) (rows []row, err error) {
+	read := func(r scan.Row, w *row) error { return r.Scan(&w.id, &w.event, scan.Time(&w.dueAt)) }
+	for _, receiver := range []string{name, stored.PlaceholderReceiver(name)} {
+		some, err := sqldb.Find(ctx, db.Searching(), "find the waiting work of "+name, read, feature.SQL(db).pending,
+			named.Args{"receiver": receiver, "limit": rowsAtOnce})
+		if rows = append(rows, some...); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
+
+// Sweep cancels the work of a removed receiver, and returns how many rows that had. It stops if the receiver comes back.
+func Sweep(ctx context.Context, st store.Store, name string) (cancelled int, err error) {
+	for {
+		records, err := owners.Read(ctx, st.Tables())
+		if err != nil {
+			return cancelled, err
+		}
+		before := cancelled
+		for _, name := range Names(records, name) {
+			if removal, _, _ := records.Removal(name); records.IsRemoved(name) {
+				n, err := cancelSome(ctx, st, name, removal.DueBefore)
+				if cancelled += n; err != nil {
+					return cancelled, fmt.Errorf("cancel the work of the removed receiver %s: %w", name, err)
+				}
+			}
+		}
+		if cancelled == before {
+			return cancelled, nil
+		}
+	}
+}
+
+// cancelSome first frees the claimed rows, because no relay would ever do that for those of a killed worker.
+func cancelSome(ctx context.Context, st store.Store, name string, dueBefore time.Time) (cancelled int, err error) {
+	db := st.Tables()
+	read := func(r scan.Row, m *waybill.Message) error {
+		return r.Scan(&m.DeliveryID, &m.ClaimedBy, scan.Time(&m.ClaimedAt))
+	}
+	claims, err := sqldb.Find(ctx, db.Searching(), "find its claimed deliveries", read, feature.SQL(db).claimed,
+		named.Args{"receiver": name, "limit": rowsAtOnce})
+	if err == nil && len(claims) > 0 {
+		_, err = st.Release(ctx, store.ReleaseRequest{Claims: claims})
+	}
+	if err != nil {
+		return 0, err
+	}
+	rows, err := waiting(ctx, db, name)
+	if err != nil || len(rows) == 0 {
+		return 0, err
+	}
+	var ids, reported []int64
+	for _, w := range rows {
+		if ids = append(ids, w.id); w.dueAt.Before(dueBefore) {
+			reported = append(reported, w.event)
+		}
+	}
+	// The status only counts a noted event once its delivery is cancelled, so these needn't be one transaction.
+	if err := unmatched.In(db).NoteRemoved(ctx, name, reported); err != nil {
+		return 0, err
+	}
+	cancelled, _, err = st.Cancel(ctx, store.Filter{IDs: ids, Status: waybill.Pending, Limit: len(ids)})
+	return cancelled, err
+}
+
+// NoteBack records that a removed receiver is declared again, and whether it has missed anything. events are its names and
+// patterns.
+func NoteBack(ctx context.Context, st store.Store, records *owners.Records, name string, events []string) (err error) {
+	db := st.Tables()
+	removal, fact, _ := records.Removal(name)
+	if removal.Back, err = st.Now(ctx); err != nil {
+		return err
+	}
+	fired, err := sqldb.Find(ctx, db.Searching(), "read the names of the events since the removal", scan.One[string],
+		feature.SQL(db).eventNames, named.Args{"after": removal.GapAfter, "limit": checkedEvents})
+	if err != nil {
+		return err
+	}
+	isMissed := func(event string) bool { return stored.Includes(events, event) }
+	removal.HasGap = removal.HadWork || len(fired) == checkedEvents || slices.ContainsFunc(fired, isMissed)
+	return owners.Write(ctx, db, fact.Update(db, owners.Encode(removal)))
+}
+
+// CloseGap makes the status stop offering the replay of what a receiver has missed while it was removed.
+func CloseGap(ctx context.Context, db sqldb.Tables, records *owners.Records, name string) error {
+	removal, fact, _ := records.Removal(name)
+	removal.Back, removal.HasGap = cmp.Or(removal.Back, time.Now().UTC()), false
+	return owners.Write(ctx, db, fact.Update(db, owners.Encode(removal)))
+}
+
+// HeldUp is what waits for a receiver, besides its own work.
+type HeldUp struct {
+	Batches   int64 // that can't finish
+	Deletions int64 // events with their own retention
+}
+
+// FindHeldUp only reads the receiver's first rows, so there can be more.
+func FindHeldUp(ctx context.Context, db sqldb.Tables, name string) (held HeldUp, err error) {
+	rows, err := waiting(ctx, db, name)
+	if err != nil || len(rows) == 0 {
+		return held, err
+	}
+	events := make([]int64, len(rows))
+	for i, w := range rows {
+		events[i] = w.event
+	}
+	read := func(r scan.Row, h *HeldUp) error { return r.Scan(&h.Batches, &h.Deletions) }
+	return sqldb.FindOne(ctx, db.Searching(), "find what waits for "+name, read, feature.SQL(db).heldUp, named.Args{"ids": events})
+}

@@ -1,0 +1,79 @@
+package problem
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/unmatched"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/read"
+)
+
+const Removed Kind = "removed"
+
+var removedKind = definition{
+	Kind:      Removed,
+	Meaning:   "A receiver was removed while it still had deliveries that were due, and those have been cancelled.",
+	Reporters: []reporter{removedWork},
+	Buttons:   dismissButton,
+}
+
+const CameBack Kind = "came_back"
+
+var cameBackKind = definition{
+	Kind:      CameBack,
+	Meaning:   "A receiver that was removed is running again, and it hasn't got the events from the time in between.",
+	Reporters: []reporter{gaps},
+	Buttons:   replayButtons,
+}
+
+func removedWork(s *read.State) (found []Finding) {
+	u := unmatchedRows.In(s)
+	for _, o := range joinOpen(u.Open, func(o unmatched.Open) ([3]string, bool) { return [3]string{o.Receiver}, o.Cause == unmatched.Removed }) {
+		last, _, _ := u.Known.Records.Removal(o.Receiver)
+		advice := "To run them, deploy the receiver again, and then retry them:"
+		if !u.Known.Records.IsRemoved(o.Receiver) {
+			advice = "To run them, retry them:"
+		}
+		found = append(found, Finding{
+			Kind: Removed, Receivers: []string{o.Receiver}, Since: last.At, Deliveries: o.Events,
+			What: fmt.Sprintf("%s was removed at %s, before it had run %s, the oldest from %s",
+				o.Receiver, s.Clock(last.At), countEvents(o), s.Clock(o.Since)),
+			Remedy: Remedy{
+				Advice:  "If you don't need them, run `bridge dismiss removed" + command.ReceiverFlag(o.Receiver) + "`. " + advice,
+				Command: retryRemoved(o.Receiver, last),
+			},
+		})
+	}
+	return found
+}
+
+func gaps(s *read.State) (found []Finding) {
+	records := unmatchedRows.In(s).Known.Records
+	for _, fact := range records.Facts(owners.RemovedKind) {
+		if last, _, _ := records.Removal(fact.Name); records.HasGap(fact.Name) && s.Renames[fact.Name] == "" {
+			// A replay passes over an event whose delivery has been cancelled.
+			repair := command.All(retryRemoved(fact.Name, last), "bridge replay"+command.ReceiverFlag(fact.Name)+command.SinceFlag(last.GapSince))
+			found = append(found, Finding{
+				Kind: CameBack, Receivers: []string{fact.Name}, Since: last.GapSince,
+				What: fmt.Sprintf("%s is back after its removal at %s, and hasn't got the events from that gap", fact.Name, s.Clock(last.At)),
+				Remedy: Remedy{
+					Advice: "If it doesn't need them, run `bridge dismiss came_back" + command.ReceiverFlag(fact.Name) + "`. " +
+						"Otherwise, retry what the removal has cancelled, and replay the rest:",
+					Command: repair,
+				},
+			})
+		}
+	}
+	return found
+}
+
+// retryRemoved leaves out what has been cancelled for other reasons since the receiver's return.
+func retryRemoved(receiver string, last owners.Removal) string {
+	line := "bridge retry --status cancelled" + command.ReceiverFlag(receiver) + command.SinceFlag(last.At)
+	if last.Back.IsZero() {
+		return line
+	}
+	return line + " --until " + last.Back.Add(time.Second).UTC().Format(time.RFC3339)
+}
