@@ -1,6 +1,7 @@
 package registrar_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,6 +28,11 @@ func (w *town) audit(reg *waybill.Registry) {
 	}})
 }
 
+// old receives an event that has nothing to do with the tests.
+func old(reg *waybill.Registry) {
+	reg.Add(waybill.Receiver{Key: "old", Event: "other", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+}
+
 func inLane(lane string) waybill.Options { return waybill.Options{Lane: lane} }
 
 func numbers(from, to int) (all []int) {
@@ -46,20 +52,16 @@ func (w *town) prune() {
 
 // startBatch fires an event in a batch whose completion event is named done.
 func (p *program) startBatch(member any) {
-	p.town.must(p.Transaction(p.town.Context(), "", func(ctx context.Context, tx any, in store.Store) error {
-		ids, err := in.FireAll(ctx, member)
-		if err == nil {
-			_, err = batch.Start(ctx, in, tx, waybill.Event{Name: "done", Payload: []byte("{}")}, ids)
-		}
-		return err
-	}))
+	w := p.town
+	in, tx := w.db.Begin(p.Store)
+	ids, err := in.FireAll(w.Context(), member)
+	w.must(err)
+	_, err = batch.Start(w.Context(), p.Store, waybill.FromSQL(tx), waybill.Event{Name: "done", Payload: []byte("{}")}, ids)
+	w.must(cmp.Or(err, tx.Commit()))
 }
 
 func TestANewEventWaitsForItsFirstReceivers(t *testing.T) {
 	inTown(t, func(w *town) {
-		old := func(reg *waybill.Registry) {
-			reg.Add(waybill.Receiver{Key: "old", Event: "other", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-		}
 		api := w.open("shop")
 		w.start("shop", old).stop()
 		time.Sleep(3 * time.Hour)
@@ -80,7 +82,7 @@ func TestANewEventWaitsForItsFirstReceivers(t *testing.T) {
 
 func TestRowsFromSQLAndSubscribersFollowTheSameRule(t *testing.T) {
 	inTown(t, func(w *town) {
-		w.start("shop").fire(1)
+		w.start("shop", old).fire(1)
 		w.insert(2)
 		w.wantRuns("")
 		w.start("mail", w.receiver("mail", waybill.Options{Subscribe: true, Lane: "mail"}))
@@ -233,7 +235,9 @@ func TestANameThatOnlyAnAuditLogReceivesCostsNothingAfterADay(t *testing.T) {
 
 func TestThePruneTreatsUnmatchedEventsLikeFailures(t *testing.T) {
 	inTown(t, func(w *town) {
-		api := w.open("shop")
+		api := w.start("shop", old)
+		time.Sleep(2 * time.Minute) // for its first prune
+		api.stop()
 		for i, envelope := range []waybill.Envelope{{}, {Keep: time.Hour}, {Delete: waybill.WhenSucceeded}} {
 			envelope.Event = placed{"acme", i}
 			_, err := api.FireAll(w.Context(), envelope)

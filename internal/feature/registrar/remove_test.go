@@ -76,6 +76,7 @@ func TestRemoveCancelsTheRunOfAKilledWorker(t *testing.T) {
 		w.must(err)
 		_, err = before.Take(w.Context(), waybill.TakeRequest{Worker: "killed", Messages: []waybill.Message{claimed[0].Message}})
 		w.must(err)
+		time.Sleep(time.Second)
 		w.start("shop", removing("fax"))
 		time.Sleep(time.Minute)
 		w.wantCount("delivery", 0)

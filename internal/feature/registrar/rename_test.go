@@ -47,8 +47,8 @@ func TestARenamedReceiverRunsEachEventOnceThroughADeployAndARollback(t *testing.
 	for name, options := range map[string]waybill.Options{"ordered": byCustomer, "ordered subscriber": subscriber} {
 		t.Run(name, func(t *testing.T) {
 			inTown(t, func(w *town) {
-				old, renamed := w.posting(options, "ledger"), w.posting(options, "books", "ledger")
-				apis, fired := []*program{w.open("shop"), w.open("shop", old), w.open("shop", renamed)}, 0
+				original, renamed := w.posting(options, "ledger"), w.posting(options, "books", "ledger")
+				apis, fired := []*program{w.open("shop"), w.open("shop", original), w.open("shop", renamed)}, 0
 				fire := func() {
 					for range 6 {
 						fired++
@@ -65,7 +65,7 @@ func TestARenamedReceiverRunsEachEventOnceThroughADeployAndARollback(t *testing.
 					fire()
 					return after
 				}
-				running := deploy(deploy(deploy(w.start("shop", old), renamed), old), renamed)
+				running := deploy(deploy(deploy(w.start("shop", original), renamed), original), renamed)
 				time.Sleep(10 * time.Second)
 				w.wantCount("history WHERE receiver = 'books'", 0)
 				w.wantRefusal(w.open("shop", w.posting(options, "books")), `put Rename("ledger", "books") back`)

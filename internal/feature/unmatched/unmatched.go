@@ -120,7 +120,7 @@ func (g Group) owed(receivers []Receiver) []Receiver {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(receivers), func(r Receiver) bool {
-		return slices.Contains(g.GivenTo, r.Name) || g.Since.Before(r.BackSince)
+		return slices.Contains(g.GivenTo, r.Name) || !g.Since.After(r.BackSince)
 	})
 }
 
