@@ -124,6 +124,22 @@ func TestMarkedEventsKeepTheirOrderBeforeLaterOnes(t *testing.T) {
 	})
 }
 
+func TestAProgramThatDeclaresTheNewReceiverDoesNotOvertakeMarkedEvents(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", old).fire(1)
+		declaring := w.open("shop", w.receiver("ledger", byCustomer))
+		declaring.fire(2)
+		registrar.New(declaring, w.db.Logger, declaring.Info().Registry.Receivers("")).Once(w.Context())
+		_, err := declaring.FireAll(w.Context(), placed{"other", 0}, placed{"acme", 3})
+		w.must(err)
+		w.wantCount("delivery WHERE receiver = 'ledger'", 0)
+		w.start("shop", old, w.receiver("ledger", byCustomer))
+		if got := slices.DeleteFunc(w.takeRuns()["shop/ledger"], func(n int) bool { return n == 0 }); !slices.Equal(got, []int{1, 2, 3}) {
+			w.Fatalf("the order is %v", got)
+		}
+	})
+}
+
 func TestAMarkThatCommitsLateIsNeitherLostNorOvertaken(t *testing.T) {
 	t.Parallel()
 	stores.EachServer(t, func(t *testing.T, db *stores.Database) {

@@ -43,7 +43,7 @@ func (c *comparison) check() (others []*waybill.Receiver, err error) {
 			others = append(others, receiver)
 		}
 	}
-	return others, nil
+	return others, known.OpenLines(c.ctx, c.db, c.service(), slices.Concat(c.receivers, others))
 }
 
 // checkReplaced is for a receiver with a new name. Both it and the one that it replaces would get each event.

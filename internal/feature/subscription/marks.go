@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/feature/unmatched"
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
@@ -173,6 +174,28 @@ func putMarksInLine(ctx context.Context, db sqldb.Tables) (newest int64, err err
 		_, _, err = giveMarked(ctx, db)
 	}
 	return newest, err
+}
+
+// OpenLines gives new ordered receivers their first marked events just before they are recorded. With those in its line, a
+// program that declares such a receiver can't write deliveries that would overtake the others.
+func (s *Subscribers) OpenLines(ctx context.Context, db sqldb.Tables, service string, receivers []*waybill.Receiver) error {
+	receivers = slices.DeleteFunc(slices.Clone(receivers), func(r *waybill.Receiver) bool {
+		return !flow.Declared(r).Ordered || r.Subscribe || r.RenamedTo() != "" || s.Records.Receiver(r.Key) != nil
+	})
+	if len(receivers) == 0 {
+		return nil
+	}
+	groups, err := unmatched.In(db).Groups(ctx)
+	for _, g := range groups {
+		var own []unmatched.Receiver
+		for _, r := range receivers {
+			if receives(r, g.Name) && (g.Service == "" || s.Records.Same(g.Service, service)) {
+				own = append(own, unmatched.Receiver{Name: r.Key, TakesAll: takesAll(eventsOf(r), g.Name)})
+			}
+		}
+		err = cmp.Or(err, unmatched.In(db).GiveFirst(ctx, g, own))
+	}
+	return err
 }
 
 // NewestEvent returns the highest id of an event, or 0.

@@ -39,15 +39,20 @@ func (s *Subscribers) oldestInUse(keys []string, event string, now time.Time) st
 }
 
 // keysInLine returns all names of an ordered receiver whose deliveries Fire has to leave to the planner, or else nil.
+// Besides a renamed one, that is a new one of a running service, because marked events may have to go first.
 func (s *Subscribers) keysInLine(reg *waybill.Registry, receiver, event string, now time.Time) []string {
 	if !flow.Declared(reg.Receiver(receiver)).Ordered {
 		return nil
 	}
 	keys := s.Records.KeysOf(reg, receiver)
-	if !slices.ContainsFunc(keys[1:], func(name string) bool { return reg.Receiver(name) != nil || s.IsInUse(name, event, now) }) {
-		return nil
+	mayHaveWork := func(name string) bool {
+		return (reg.Receiver(name) != nil && s.Records.Receiver(name) != nil) || s.IsInUse(name, event, now)
 	}
-	return keys
+	isNew := s.Records.Receiver(receiver) == nil && slices.Contains(s.Records.Services(), reg.Service())
+	if isNew || slices.ContainsFunc(keys[1:], mayHaveWork) {
+		return keys
+	}
+	return nil
 }
 
 // chooseNames gives each row of an ordered receiver the name for its key.

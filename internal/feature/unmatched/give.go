@@ -19,30 +19,40 @@ func (t Table) Give(ctx context.Context, groups []Group, receiversOf func(event,
 	var failures []error
 	for _, g := range groups {
 		if owed := g.owed(receiversOf(g.Name, g.Service)); len(owed) > 0 {
-			failures = append(failures, t.give(ctx, g, owed))
+			give := func(events []int64) error { return t.give(ctx, g, owed, events) }
+			failures = append(failures, t.each(ctx, g, give, t.sql.first))
 		}
 	}
 	return errors.Join(failures...)
 }
 
-func (t Table) give(ctx context.Context, g Group, receivers []Receiver) error {
+// GiveFirst is Give for the first events of one group, so its time doesn't depend on their number.
+func (t Table) GiveFirst(ctx context.Context, g Group, receivers []Receiver) error {
+	owed := g.owed(receivers)
+	if len(owed) == 0 {
+		return nil
+	}
+	events, err := t.next(ctx, g, 0, t.sql.first)
+	if err != nil || len(events) == 0 {
+		return err
+	}
+	return t.give(ctx, g, owed, events)
+}
+
+func (t Table) give(ctx context.Context, g Group, receivers []Receiver, events []int64) error {
+	rows := named.Args{"ids": events, "hash": g.GivenTo.Hash()}
+	writes := []sqldb.Statement{sqldb.Query(new([]int64), scan.One, t.sql.lock, rows)}
 	givenTo, counts := slices.Clone(g.GivenTo), false
 	for _, r := range receivers {
+		writes = append(writes, sqldb.Exec(t.sql.placeholders, rows, named.Args{"to": stored.PlaceholderReceiver(r.Name)}))
 		givenTo, counts = append(givenTo, r.Name), counts || !r.TakesAll
 	}
 	slices.Sort(givenTo)
-	return t.each(ctx, g, func(events []int64) error {
-		rows := named.Args{"ids": events, "hash": g.GivenTo.Hash()}
-		writes := []sqldb.Statement{sqldb.Query(new([]int64), scan.One, t.sql.lock, rows)}
-		for _, r := range receivers {
-			writes = append(writes, sqldb.Exec(t.sql.placeholders, rows, named.Args{"to": stored.PlaceholderReceiver(r.Name)}))
-		}
-		given := named.Args{"given_to": givenTo.Text(), "given_hash": givenTo.Hash(), "counts": counts}
-		if err := t.db.Write(ctx, append(writes, sqldb.Exec(t.sql.noteGiven, rows, given))...); err != nil {
-			return fmt.Errorf("give %s the earlier events named %s: %w", receivers[0].Name, g.Name, err)
-		}
-		return nil
-	}, t.sql.first)
+	given := named.Args{"given_to": givenTo.Text(), "given_hash": givenTo.Hash(), "counts": counts}
+	if err := t.db.Write(ctx, append(writes, sqldb.Exec(t.sql.noteGiven, rows, given))...); err != nil {
+		return fmt.Errorf("give %s the earlier events named %s: %w", receivers[0].Name, g.Name, err)
+	}
+	return nil
 }
 
 // Tidy deletes the marks that have served their purpose, and records which names have become old.
