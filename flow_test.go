@@ -139,13 +139,3 @@ func TestCopyOfAReceiverWithAKey(t *testing.T) {
 		}
 	}
 }
-
-func TestOrderedReceiverHasNoFormerKey(t *testing.T) {
-	t.Parallel()
-	for _, ordered := range []bool{false, true} {
-		reg := withFlow(t, waybill.Flow{Key: byNotes, Ordered: ordered})
-		if reg.Rename("old", "crm"); (reg.Err() != nil) != ordered {
-			t.Errorf("ordered is %t: %v", ordered, reg.Err())
-		}
-	}
-}

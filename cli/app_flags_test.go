@@ -72,7 +72,7 @@ func spellFlag(t *testing.T, name string, flag *pflag.Flag, set func(string) err
 	}
 	is := func(names ...string) bool { return slices.Contains(names, flag.Name) }
 	switch {
-	case is("since"):
+	case is("since", "until"):
 		spell(t, name, spellings.Times, read)
 		spell(t, name, spellings.Durations, read)
 	case is("occurred-at"):

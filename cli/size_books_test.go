@@ -11,7 +11,7 @@ import (
 func TestSizeSaysThatTheHistoryWasDeleted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, "receivers:\n- {key: a, event: '*', exec: ['true']}\nevents:\n  order.placed: {delete: succeeded}\n")
+		b := setup(t, "receivers:\n- {key: a, event: order.placed, exec: ['true']}\nevents:\n  order.placed: {delete: succeeded}\n")
 		b.backend = "local:"
 		b.fire(35)
 		b.succeeds("relay", "--once")
@@ -51,7 +51,7 @@ func TestSizeNamesTheLanesThatHaveReceivers(t *testing.T) {
 func TestSizeChecksTheCurrentLoadOfAShortRetention(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, "receivers:\n- {key: a, event: '*', exec: ['true']}\nevents:\n  order.placed: {delete: succeeded, keep: 6h}\n")
+		b := setup(t, "receivers:\n- {key: a, event: order.placed, exec: ['true']}\nevents:\n  order.placed: {delete: succeeded, keep: 6h}\n")
 		b.backend = "local:"
 		for range 2 {
 			b.fire(35)

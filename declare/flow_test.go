@@ -131,7 +131,6 @@ func TestMistakesInAFlow(t *testing.T) {
 		"{by: id, per_key: {burst: 2}}":           "5: flow.per_key.burst: this needs a rate",
 
 		"{by: id, ordered: true, per_key: {concurrency: 2}}": "5: flow.per_key: an ordered key runs one delivery at a time",
-		"{by: id, ordered: true}\n  renamed_from: b":         "6: renamed_from: order does not hold between two keys",
 	} {
 		reg, err := load(t, "receivers:\n- key: a\n  event: x\n  exec: [sh]\n  flow: "+text)
 		got := strings.Replace(fmt.Sprint(err), `receiver "a": `, "", 1)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -81,7 +80,9 @@ func (p *twoPrograms) wantProblems(want ...string) {
 	equal(p, "problems", problemsOf(p.T, p.tool), want)
 }
 
-const startBilling = "\nNothing is lost. Start a relay in the receiver's program. To list the subscriptions: " +
+const startBilling = "\nWhile billing is missing, its events can't be pruned.\nIf you have deleted billing on purpose, " +
+	`add Remove("billing") to its program (removed: in a receivers file), or run ` + "`bridge --namespace waybill remove billing`. " +
+	"Otherwise, start a relay in the receiver's program, which then gets these events. To list the subscriptions: " +
 	"$ bridge --namespace waybill subscriptions"
 
 func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
@@ -91,7 +92,7 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 		time.Sleep(20 * time.Minute)
 		p.otherRelay()
 		p.wantProblems("no_relay: no relay is running for the receiver billing: 3 deliveries are waiting, the oldest since 00:00:01" +
-			strings.Replace(startBilling, "Nothing", "If you have removed billing on purpose, run `bridge --namespace waybill unsubscribe billing`. Otherwise, nothing", 1))
+			startBilling)
 
 		report, err := ops.Status(p.Context(), p.tool, nil)
 		if err != nil || len(report.Receivers) != 1 {
@@ -185,6 +186,8 @@ func TestEndAnAbandonedSubscription(t *testing.T) {
 		})
 		p.api.fire(1)
 		equal(p, "rows", p.tool.count(store.Filter{}), 0)
+		_, err = ops.Dismiss(p.Context(), p.tool, "unmatched", "", byAnn) // it was the only receiver
+		equal(p, "the error of the dismissal", err, nil)
 		p.wantProblems()
 	})
 }

@@ -31,12 +31,12 @@ func TestRemediesLeadToPages(t *testing.T) {
 		time.Sleep(time.Hour)
 		b.fire(1, waybill.Event{Name: "unheard", Payload: []byte("{}")})
 		b.store.Info().Registry.Add(waybill.Receiver{Key: "new", Event: "unheard", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-		for _, kind := range []string{"failing", "paused", "missed", "lease_too_short", "late"} {
+		for _, kind := range []string{"failing", "paused", "came_back", "lease_too_short", "late"} {
 			for _, receiver := range []string{"", "new"} {
 				for _, button := range remedies(ops.Problem{Kind: kind, Receiver: receiver, Lane: "default", Since: time.Now()}, Operate) {
 					page := b.get("oscar", button.Path)
 					b.shows(page, 200)
-					if kind == "missed" && button.Text != "Dismiss" {
+					if kind == "came_back" && button.Text != "Dismiss" {
 						b.shows(page, 200, "1 missed delivery")
 					}
 				}

@@ -72,6 +72,7 @@ func TestPayloadSearchSaysThatThereAreMore(t *testing.T) {
 
 func TestPruneOfOnlyPayloadsCanBeConfirmed(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
+		b.store.Info().Registry.AllowUnmatched("nobody.wants")
 		b.fire(1, waybill.Event{Name: "nobody.wants", Payload: []byte(`{}`)})
 		if _, err := b.store.DB().ExecContext(b.t.Context(), `UPDATE waybill_event SET keep_seconds = 1`); err != nil {
 			b.t.Fatal(err)

@@ -1,9 +1,7 @@
 package owners
 
 import (
-	"cmp"
 	"slices"
-	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/declared"
@@ -44,8 +42,8 @@ func (r *Records) KeysOf(reg *waybill.Registry, key string) []string {
 	return keys
 }
 
-// IsOlder reports whether one name was recorded before another.
+// IsOlder reports whether one name was recorded before another. A name that isn't recorded yet is the newest.
 func (r *Records) IsOlder(name, other string) bool {
-	added := func(name string) time.Time { return cmp.Or(r.Receiver(name), &Receiver{}).Added }
-	return r.Receiver(other) == nil || added(name).Before(added(other))
+	a, b := r.Receiver(name), r.Receiver(other)
+	return a != nil && (b == nil || a.Added.Before(b.Added))
 }

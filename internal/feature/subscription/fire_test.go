@@ -19,7 +19,7 @@ import (
 func otherReceivers() *waybill.Registry {
 	reg := waybill.NewRegistry("shop")
 	run := func(context.Context, *waybill.Delivery) error { return nil }
-	reg.Add(waybill.Receiver{Key: "other", Event: "job", Run: run,
+	reg.Add(waybill.Receiver{Key: "other", Event: "job", Run: run, Options: waybill.Options{Lane: "others"},
 		Targets: func(_ context.Context, e *waybill.Event) (all []waybill.Target, _ error) {
 			switch j := jobOf(e); j.key() {
 			case "unique":
@@ -31,7 +31,7 @@ func otherReceivers() *waybill.Registry {
 			}
 			return all, nil
 		}})
-	held := waybill.Receiver{Key: "held", Event: "job.held", Run: run}
+	held := waybill.Receiver{Key: "held", Event: "job.held", Run: run, Options: waybill.Options{Lane: "others"}}
 	ordered(&held)
 	reg.Add(held)
 	return reg
@@ -170,6 +170,6 @@ func TestOnlyAnOperatorEndsASubscription(t *testing.T) {
 
 		b.start(b.crm())
 		b.fire("again")
-		b.equal("runs", sorted(b.deliver(crm)), []string{"again", "planned"})
+		b.equal("runs", sorted(b.deliver(crm)), []string{"again", "between", "planned"}) // nobody else had received that one
 	})
 }

@@ -11,8 +11,8 @@ import (
 // Names are the commands that use a store. A sentence can begin with a receiver that is called "bridge", so the program's
 // name alone doesn't make a command.
 var Names = strings.Fields(`batches cancel dismiss errors fire hand-over incoming lanes leftovers limit list migrate pause
-	processes prune receivers relay replay resume retention retry run running schedules show size status subscriptions ui
-	unsubscribe worker`)
+	processes prune receivers relay remove replay resume retention retry run running schedules show size status
+	subscriptions ui unsubscribe worker`)
 
 // commandStart matches a command at the start of a text, after a backtick or after another command. escape.Shell keeps
 // the names in a command from matching.

@@ -36,6 +36,7 @@ var deletionCases = []testCase{
 		equal(b, "pruned after 31 days", b.prune(keep), store.Pruned{Events: 1, Attempts: 1})
 	}},
 	{"deletes an event whole after its own time, which frees its dedupe key", func(b *testBundle) {
+		b.reg.AllowUnmatched(parcelEvent)
 		b.reg.SetRetention(parcelEvent, hour, waybill.WhenSettled)
 		b.setup()
 		keyed := waybill.Envelope{Event: parcel{}, DedupeKey: "order-1", Headers: map[string]string{"a": "1", "z": "2"}}
@@ -55,6 +56,7 @@ var deletionCases = []testCase{
 		}
 	}},
 	{"deletes no event because of the application's headers", func(b *testBundle) {
+		b.reg.AllowUnmatched(parcelEvent)
 		b.setup()
 		b.fire(waybill.Envelope{Event: parcel{}, Keep: hour, Headers: map[string]string{
 			"waybill:delete": "settled", `,"waybill:delete`: "settled", "quoted": `{"waybill:delete":"settled"}`,

@@ -206,6 +206,7 @@ var findEventsCases = []testCase{
 		b.finds(store.Search{Headers: `{\"id\":\"\u003cü`}, ids[1], ids[0])
 	}},
 	{"returns whole events, and none without a payload", func(b *testBundle) {
+		b.reg.AllowUnmatched(parcelEvent)
 		b.setup()
 		b.fire(waybill.Envelope{Event: parcel{N: 7}, Headers: map[string]string{"k": "v"}, Keep: hour})
 		want := b.events()

@@ -175,6 +175,7 @@ var pruneCases = []testCase{
 		equal(b, "events", b.eventIDs(), ids[:2])
 	}},
 	{"frees the dedupe keys", func(b *testBundle) {
+		b.reg.AllowUnmatched(parcelEvent)
 		b.setup()
 		keyed := waybill.Envelope{Event: parcel{}, DedupeKey: "order-1", Keep: hour}
 		b.fire(keyed)

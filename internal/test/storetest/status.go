@@ -57,6 +57,7 @@ var statusCases = []testCase{
 		equal(b, "routes of the newest 3 events, of which one is suppressed", routes(3), all[:2])
 	}},
 	{"returns no event without its payload", func(b *testBundle) {
+		b.reg.AllowUnmatched(parcelEvent)
 		b.setup()
 		b.fire(waybill.Envelope{Event: parcel{}, Keep: time.Second})
 		b.SetClock(time.Minute)
