@@ -356,3 +356,47 @@ func TestACrashInTheLineUsesUpNoDeliveries(t *testing.T) {
 	b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
 	b.wantOrders(span(1, 10)...)
 }
+
+// startLedger records an ordered subscriber of another service.
+func (b *billing) startLedger() {
+	reg := waybill.NewRegistry("ledger")
+	waybill.Declare[orderPlaced](reg, "order.placed")
+	waybill.On(reg, "ledger.book", func(context.Context, orderPlaced) error { return nil },
+		waybill.Options{Flow: inOrder.Flow, Subscribe: true, Lane: "ledger"})
+	stop := b.deliver(b.db.Open(reg))
+	b.awaitCount(1, "subscription WHERE receiver = 'ledger.book'")
+	stop()
+}
+
+func TestInboxKeepsTheOrderOfAnotherServicesSubscriber(t *testing.T) {
+	onEachBilling(t, func(b *billing) {
+		b.startLedger()
+		var isFixed atomic.Bool
+		b.publish("orders", append(orderMessages(1, 5), amqp091.Publishing{MessageId: "unordered"})...)
+		b.start(b.orderedInbox(b.open(), time.Hour, func(message amqp091.Delivery) (any, error) {
+			switch {
+			case message.MessageId == "2" && !isFixed.Load():
+				return nil, errors.New("the lookup is down")
+			case message.MessageId == "unordered":
+				return waybill.Event{Name: "page.viewed", Payload: []byte("{}")}, nil
+			}
+			return toOrder(message)
+		}).Run)
+		b.awaitCount(1, "event WHERE name = 'page.viewed'")
+		b.wantOrders(1)
+		isFixed.Store(true)
+		b.wantOrders(span(1, 5)...)
+	})
+}
+
+func TestAnInboxWithoutARelayNoticesANewOrderedSubscriber(t *testing.T) {
+	b := postgresBilling(t)
+	for range 2 {
+		inbox := b.orderedInbox(b.open(), time.Hour, toOrder)
+		inbox.SetIdle(time.Hour) // as if messages kept arriving
+		b.start(inbox.Run)
+	}
+	b.awaitLog(2, logReading)
+	b.startLedger()
+	b.awaitLog(1, logStandby)
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/inboxes"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
+	subscriptions "github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
 	"github.com/waybill-go/waybill/store"
@@ -26,6 +27,9 @@ type inboxRun struct {
 	line     inboxLine
 	survived int64 // the event of the last suspect that it has tried
 	isKept   bool  // as far as it can tell, RabbitMQ keeps the queue while that has no consumer
+
+	receivers   *subscriptions.Subscribers
+	receiversAt time.Time // when it last tried to read them
 }
 
 // Run stores messages until ctx is cancelled, finishes the current transaction, and returns nil. You only need to call it
@@ -38,7 +42,7 @@ func (i *Inbox) Run(ctx context.Context) error {
 	ctx = tracing.Detach(ctx)
 	state, forget := inboxes.Start(i.store, i.queue)
 	defer forget()
-	r := &inboxRun{Inbox: i, id: port.NewProcessID(""), state: state}
+	r := &inboxRun{Inbox: i, id: port.NewProcessID(""), state: state, receivers: subscriptions.None}
 	stopHeartbeat := heartbeat.Start(i.store, i.log, r.process, new(heartbeat.Tally))
 	defer stopHeartbeat()
 	records := registrar.New(i.store, i.log, []*waybill.Receiver{i.store.Info().Registry.Receiver(i.receiver())})
@@ -110,6 +114,9 @@ func (r *inboxRun) serve(ctx context.Context) error {
 	if err := r.probe(ctx); err != nil {
 		return err
 	}
+	if err := r.readReceivers(ctx, 0); err != nil {
+		return err
+	}
 	s, err := r.dialer.dial(ctx, "inbox")
 	if err != nil {
 		return err
@@ -134,7 +141,7 @@ func (r *inboxRun) serve(ctx context.Context) error {
 	return reader.asBarrier(err)
 }
 
-// refresh probes the database, and finds out whether another program has added or removed an ordered receiver.
+// refresh probes the database, and finds out whether the service has been renamed.
 func (r *inboxReader) refresh(ctx context.Context) error {
 	if err := r.probe(ctx); err != nil {
 		return err
