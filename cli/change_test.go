@@ -77,3 +77,18 @@ func TestRetentionChangesTheTimeOfARetiredService(t *testing.T) {
 		}
 	})
 }
+
+func TestRetentionListsAndEndsAnEventsOwnTime(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := &changing{testBundle: setup(t, oneReceiver+"events:\n  invoice.issued: {keep: 400d}\n  code.sent: {delete: settled}\n")}
+		b.succeeds("relay", "--once", "--all-lanes")
+		b.prints("shop, event code.sent: delete when settled\nshop, event invoice.issued: keep 400d", "retention")
+		b.fails(2, []string{"name a service"}, "retention", "--event", "invoice.issued")
+		b.fails(2, []string{`only takes "default"`}, "retention", "shop", "7d", "--event", "invoice.issued")
+		b.fails(1, []string{"hasn't recorded a retention"}, "retention", "shop", "default", "--event", "invoice")
+		if got := b.succeeds("retention", "shop", "default", "--event", "invoice.issued").out; strings.Contains(got, "invoice") {
+			t.Errorf("the record is still there:\n%s", got)
+		}
+	})
+}

@@ -36,6 +36,7 @@ again.`,
 				return usagef("%s is local:, a queue inside one process: use 'bridge run', which needs no worker",
 					source(cmd, "backend"))
 			}
+			a.recordsKeep = true
 			serves := func(lane string, options waybill.LaneOptions) bool {
 				return slices.Contains(lanes, lane) || (len(lanes) == 0 && !options.InRelay)
 			}
@@ -59,5 +60,6 @@ again.`,
 	flags.StringVar(&id, "worker-id", "", "name to use in the worker's id, instead of host:pid")
 	fromEnv(flags, "lane", "worker-id")
 	p.addFlags(flags)
+	a.addKeepFlag(flags)
 	return cmd
 }

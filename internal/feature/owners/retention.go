@@ -1,6 +1,7 @@
 package owners
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -26,40 +27,43 @@ type serviceRetention struct {
 	service string
 }
 
-// RetentionsOf returns the facts of RetentionKind that a service has recorded.
-func (r *Records) RetentionsOf(service string) (facts []declared.Fact) {
-	for _, fact := range r.others {
-		if fact.Kind == RetentionKind && r.Same(fact.Service, service) {
-			facts = append(facts, fact)
-		}
-	}
-	return facts
+// RetentionFact is a fact of RetentionKind. Its Retention is zero once it has ended.
+type RetentionFact struct {
+	declared.Fact
+	Retention
+	Event string
 }
 
-// RetentionOf returns what a service has recorded for one of its events. For an event without a service, it returns the
-// longest retention among the services that receive it and have recorded one. isReceived is false if none receives it.
-func (r *Records) RetentionOf(event, service string, now time.Time) (longest Retention, isReceived bool) {
-	var receiving []string
-	for _, receiver := range r.Receivers {
-		if service == "" && r.Gets(receiver, event, "", now) {
-			receiving = append(receiving, receiver.Service)
+// RetentionsOf returns the retentions that a service has recorded. An event can have one for each of the service's names.
+func (r *Records) RetentionsOf(service string) (all []RetentionFact) {
+	for _, fact := range r.others {
+		if fact.Kind == RetentionKind && r.Same(fact.Service, service) {
+			one := RetentionFact{Fact: fact}
+			one.Event, _ = stored.ServiceIn(fact.Name)
+			_ = json.Unmarshal([]byte(fact.Value), &one.Retention)
+			all = append(all, one)
 		}
 	}
-	found := false
+	return all
+}
+
+// RetentionOf returns the longest retention that any of the services has recorded for an event.
+func (r *Records) RetentionOf(event string, services ...string) (longest Retention) {
 	for _, one := range r.retentions[event] {
-		isOwner := func(name string) bool { return r.Same(name, one.service) }
-		switch {
-		case !isOwner(service) && !slices.ContainsFunc(receiving, isOwner):
-		case !found:
-			longest, found = one.Retention, true
-		default:
-			longest.Keep = max(longest.Keep, one.Keep)
-			if longest.When != "" && one.When != waybill.WhenSettled {
-				longest.When = one.When
-			}
+		if slices.ContainsFunc(services, func(name string) bool { return r.Same(name, one.service) }) {
+			longest = one.Longest(cmp.Or(longest, one.Retention))
 		}
 	}
-	return longest, receiving != nil
+	return longest
+}
+
+// Longest combines two declared retentions into one that deletes nothing earlier than either does.
+func (r Retention) Longest(other Retention) Retention {
+	r.Keep = max(r.Keep, other.Keep)
+	if r.When != "" && other.When != waybill.WhenSettled {
+		r.When = other.When
+	}
+	return r
 }
 
 // DeclaredRetention returns what a program declares for an event.

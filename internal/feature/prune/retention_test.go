@@ -56,12 +56,18 @@ func (o oneOff) Info() store.Info {
 	return info
 }
 
-// start runs a program's relays until stop is called.
+// start runs a program's relays and its worker until stop is called.
 func (s shared) start(st store.Store) (stop func()) {
+	return s.run(func(ctx context.Context) error {
+		return bridge.Run(ctx, st, local.New(), bridge.Options{Logger: quiet, Poll: 20 * time.Second})
+	})
+}
+
+func (s shared) run(run func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := bridge.Run(ctx, st, local.New(), bridge.Options{Logger: quiet, Poll: 20 * time.Second}); err != nil {
+		if err := run(ctx); err != nil {
 			s.Error(err)
 		}
 	})
@@ -161,6 +167,7 @@ func TestAShorterTimeWaitsForTheRelaysWithALongerOne(t *testing.T) {
 func TestForeverNeedsATimeToPrune(t *testing.T) {
 	eachShared(t, func(s shared) {
 		shop, nobody := s.open("shop", -1), s.open("", 0)
+		s.start(shop)()
 		s.fire(shop, 4000)
 		if _, err := shop.FireAll(s.Context(), waybill.Envelope{Event: waybill.Event{Name: "code", Payload: []byte("1")}, Delete: waybill.WhenSettled}); err != nil {
 			s.Fatal(err)
@@ -204,23 +211,6 @@ func TestAnUpgradeKeepsALongRetention(t *testing.T) {
 		s.want("afterwards", "sql.200 sql.60")
 		s.runAPrune(s.open("shop", 90*day))
 		s.want("after it is shortened", "sql.60")
-	})
-}
-
-func TestARelayOfTheLastReleasePrunesItsEventsItself(t *testing.T) {
-	eachShared(t, func(s shared) {
-		codes := s.open("codes", 7*day)
-		s.fire(s.open("", 0), 20)
-		s.start(codes)
-		for range 8 {
-			if err := codes.Heartbeat(s.Context(), store.Process{ID: "old", Kind: "relay", Queue: &store.QueueState{}}); err != nil {
-				s.Fatal(err)
-			}
-			time.Sleep(10 * time.Second)
-		}
-		s.want("while it runs", "sql.20")
-		time.Sleep(3 * time.Minute)
-		s.want("after it has stopped", "")
 	})
 }
 
@@ -294,22 +284,6 @@ func TestAWeeklyPruneIsNoLongRetention(t *testing.T) {
 		s.fire(s.open("", 0), 36)
 		s.once(s.open("shop", 0))
 		s.want("events", "")
-	})
-}
-
-func TestARelayOfTheLastReleaseCanComeBack(t *testing.T) {
-	eachShared(t, func(s shared) {
-		mail := s.open("mail", 0)
-		s.runAPrune(mail)
-		s.fire(s.open("", 0), 60)
-		if err := mail.Heartbeat(s.Context(), store.Process{ID: "old", Kind: "relay", Queue: &store.QueueState{}}); err != nil {
-			s.Fatal(err)
-		}
-		s.once(mail)
-		s.want("while it runs", "sql.60")
-		time.Sleep(3 * time.Minute)
-		s.once(mail)
-		s.want("after it has stopped again", "sql.60")
 	})
 }
 

@@ -10,7 +10,7 @@ type statements struct {
 	// oldest returns when the oldest events without a service were last changed, and their own Keep,
 	// if nothing else has kept them.
 	oldest string
-	relays string // returns what each one reports
+	forget string // deletes the fact with that @kind and @name
 
 	// These return a candidate for the events with the @ids, and for the first @limit after @after up to @until.
 	failedAmong, failedBetween string
@@ -51,7 +51,7 @@ SELECT COALESCE(service, ''), COALESCE(keep_seconds, 0), CASE WHEN keep_seconds 
   JOIN ` + d.prefix + `event AS e ON e.id = event_id`
 	}
 	return &statements{
-		relays: `SELECT queue FROM ` + d.prefix + `process WHERE kind = 'relay'`,
+		forget: `DELETE FROM ` + d.prefix + `declaration WHERE kind = @kind` + d.text + ` AND name = @name` + d.text,
 		oldest: `
 SELECT COALESCE((SELECT max(ended_at) FROM ` + d.prefix + `history WHERE event_id = e.id), recorded_at), COALESCE(keep_seconds, 0)
   FROM (SELECT id, recorded_at, service, keep_seconds FROM ` + d.prefix + `event ORDER BY id LIMIT 1000) AS e

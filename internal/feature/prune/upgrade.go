@@ -2,9 +2,7 @@ package prune
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -14,46 +12,32 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Release 0.14.0 records neither a service nor a Keep. So after an upgrade, the first process to prune may not be the one
-// that knows how long the old events have to stay. Two facts show that somebody else does: a relay of that release is
-// still running, or the store has events that a prune with the recorded times would have deleted long ago.
+// Releases before 0.15.0 recorded neither a service nor a Keep. So after an upgrade, the first process to prune may not be
+// the one that knows how long their events have to stay. If the store has events that a prune with the recorded times would
+// have deleted long ago, somebody was keeping them.
 
 // upgradeSlack keeps a weekly prune from looking like a longer retention.
 const upgradeSlack = 8 * 24 * time.Hour
-
-// scanIsOld reads whether a relay is of release 0.14.0, which reports no Keep.
-func scanIsOld(r scan.Row, isOld *bool) error {
-	var text []byte
-	err := r.Scan(&text)
-	var state struct{ Keep *float64 }
-	*isOld = json.Unmarshal(text, &state) != nil || state.Keep == nil
-	return err
-}
 
 type oldEvent struct {
 	changedAt   time.Time
 	keepSeconds int64
 }
 
-// holdForUpgrade returns a plan for the request, in which the events that may be of release 0.14.0 stay if they have to. It
-// judges by the records alone, because its result also counts for other processes.
-func (f facts) holdForUpgrade(ctx context.Context, st store.Store, request store.PruneRequest) (plan Plan, err error) {
-	plan.Request = request
-	if f.hasOldRelay { // while it runs, it prunes them itself
-		plan.isHolding, err = anyRelay(ctx, st, func(r store.QueueState) bool { return r.Keep == nil })
+// holdForUpgrade returns a plan for the request, in which the events without a service stay if they have to. It judges by
+// the records alone, because its result also counts for other processes.
+func (f facts) holdForUpgrade(ctx context.Context, st store.Store, request store.PruneRequest) (Plan, error) {
+	plan := Plan{Request: request}
+	if f.isChecked {
+		return plan, nil
 	}
-	if !plan.isHolding && !f.isChecked && err == nil {
-		var age time.Duration
-		if age, err = unexplainedAge(ctx, st, f.all.request().Keep); age > 0 {
-			plan.isHolding = true
-			plan.Held = fmt.Errorf("events from before the upgrade are up to %d days old, which is longer than any recorded time, "+
-				"so none of them are deleted: to keep them, run `bridge --namespace %s retention SERVICE TIME` with a time that covers them; "+
-				"to delete them, run `bridge --namespace %[2]s prune --older-than %s` without --service or --receivers",
-				age/(24*time.Hour), st.Info().Namespace, span(f.all.longest()))
-		}
-	}
-	if plan.isHolding {
+	age, err := unexplainedAge(ctx, st, f.all.request().Keep)
+	if age > 0 {
 		plan.Request.Keep, plan.Request.Keeps[""] = stored.Forever, stored.Forever
+		plan.Held = fmt.Errorf("events from before the upgrade are up to %d days old, which is longer than any recorded time, "+
+			"so none of them are deleted: to keep them, run `bridge --namespace %s retention SERVICE TIME` with a time that covers them; "+
+			"to delete them, run `bridge --namespace %[2]s prune --older-than %s` without --service or --receivers",
+			age/(24*time.Hour), st.Info().Namespace, Span(f.all.longest()))
 	}
 	return plan, err
 }
@@ -75,11 +59,10 @@ func unexplainedAge(ctx context.Context, st store.Store, keep time.Duration) (lo
 	return longest, err
 }
 
-// noteCheck makes sure that a later outage of the relays doesn't look like a longer retention, and that the check is
-// repeated after a relay of release 0.14.0 has come back.
+// noteCheck makes sure that a later outage of the relays doesn't look like a longer retention.
 func (f facts) noteCheck(ctx context.Context, st store.Store, plan Plan) error {
-	if hasPassed := !plan.isHolding; hasPassed != f.isChecked {
-		return declared.TableOf(st).Set(ctx, declared.Fact{Kind: checkedUpgrade, Value: strconv.FormatBool(hasPassed)})
+	if f.isChecked || plan.Held != nil {
+		return nil
 	}
-	return nil
+	return declared.TableOf(st).Set(ctx, declared.Fact{Kind: checkedUpgrade, Value: "true"})
 }

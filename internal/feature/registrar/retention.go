@@ -1,41 +1,90 @@
 package registrar
 
 import (
-	"cmp"
-	"encoding/json"
+	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
+	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
+// An event's recorded retention governs the events of programs that declare none. A longer one is recorded at once, and a
+// shorter one when no running process declares the recorded one any more. If that keeps events for longer than their
+// service does, absence isn't enough, because its worker may only be down: every running process that knows the event has
+// to ask for the shorter one, or an operator has to end the record.
+
+var noRetention owners.Retention
+
+// retentionDigests includes the events without a retention, so that others can see who hasn't agreed to a shorter one.
 func (r *Registrar) retentionDigests() (all []string) {
 	for event, retention := range r.ownRetentions() {
-		if retention != (owners.Retention{}) {
-			all = append(all, digest(event, "retention", owners.Encode(retention)))
+		all = append(all, retentionDigest(event, retention))
+	}
+	return all
+}
+
+func retentionDigest(event string, retention owners.Retention) string {
+	return digest(event, "retention", owners.Encode(retention))
+}
+
+func (c *comparison) retentionChanges() (all []sqldb.Statement) {
+	if c.isStarting {
+		all = prune.RecordForever(c.store, c.records)
+	}
+	isRecorded := map[string]bool{}
+	for _, fact := range c.records.RetentionsOf(c.service()) {
+		isRecorded[fact.Event] = true
+		if own, isKnown := c.ownRetentions()[fact.Event]; isKnown && own != fact.Retention && c.mayReplace(fact, own) {
+			all = append(all, fact.Update(c.db, owners.Encode(own)))
+		}
+	}
+	for event, own := range c.ownRetentions() {
+		if !isRecorded[event] && own != noRetention {
+			name := owners.RetentionName(event, c.records.First(c.service()))
+			all = append(all, declared.Fact{Kind: owners.RetentionKind, Name: name, Service: c.service(), Value: owners.Encode(own)}.Add(c.db))
 		}
 	}
 	return all
 }
 
-func (c *comparison) retentionChanges() (all []sqldb.Statement) {
-	for event, own := range c.ownRetentions() {
-		name, value, usual := owners.RetentionName(event, c.records.First(c.service())), owners.Encode(own), owners.Encode(owners.Retention{})
-		fact, isRecorded := c.records.Fact(owners.RetentionKind, name)
-		switch {
-		case isRecorded && c.isStandingIn && own.Keep == 0 && c.isLongerThanUsual(fact): // another cron job may declare it
-		case isRecorded && choose(c, fact, event, "retention", fact.Value, value, usual) != fact.Value:
-			all = append(all, fact.Update(c.db, value))
-		case !isRecorded && value != usual:
-			all = append(all, declared.Fact{Kind: owners.RetentionKind, Name: name, Service: c.service(), Value: value}.Add(c.db))
-		}
+func (c *comparison) mayReplace(recorded owners.RetentionFact, own owners.Retention) bool {
+	isGone := func(retention owners.Retention) bool {
+		digest := retentionDigest(recorded.Event, retention)
+		return c.isAbandoned(recorded.Fact, digest) || (c.isStandingIn && c.isUndeclared(recorded.Fact, digest))
 	}
-	return all
+	switch {
+	case recorded.Retention == noRetention || (own != noRetention && own.Longest(recorded.Retention) == own):
+		return true
+	case recorded.Keep <= min(prune.TimeOf(c.records, c.service()), store.DefaultKeep): // a longer time of the service can end
+		return isGone(recorded.Retention)
+	case own == noRetention || !isGone(recorded.Retention):
+		return false
+	case !isGone(noRetention):
+		c.warnOfLongerRetention(recorded.Event)
+		return false
+	}
+	return true
 }
+
+func (c *comparison) warnOfLongerRetention(event string) {
+	if _, hasWarned := sqldb.Remembered[warnedOfRetention](c.db).LoadOrStore(event, true); !hasWarned {
+		c.log.Warn("programs that don't declare this event's retention keep it for longer, until they declare the shorter one too",
+			"event", event, "fix", fmt.Sprintf("bridge --namespace %s retention %s default --event %s",
+				c.store.Info().Namespace, c.service(), escape.Shell(event)))
+	}
+}
+
+type warnedOfRetention struct{ sync.Map } // by event
 
 // ownRetentions has the zero value for the events that the program declares or receives without a retention.
 func (r *Registrar) ownRetentions() map[string]owners.Retention {
@@ -56,9 +105,30 @@ func (r *Registrar) ownRetentions() map[string]owners.Retention {
 	return r.retentions
 }
 
-func (c *comparison) isLongerThanUsual(retention declared.Fact) bool {
-	var recorded owners.Retention
-	err := json.Unmarshal([]byte(retention.Value), &recorded)
-	usual := cmp.Or(c.store.Info().Keep, store.DefaultKeep)
-	return err != nil || (usual > 0 && recorded.Keep > usual)
+// EndRetention ends an event's recorded retention for an operator. A process that declares another one then records that.
+func EndRetention(ctx context.Context, st store.Store, service, event string) error {
+	records, err := owners.Read(ctx, st.Tables())
+	if err != nil {
+		return err
+	}
+	running, err := heartbeat.Running(ctx, st)
+	if err != nil {
+		return err
+	}
+	var changes []sqldb.Statement
+	for _, fact := range records.RetentionsOf(service) {
+		if fact.Event != event || fact.Retention == noRetention {
+			continue
+		}
+		for _, p := range running {
+			if records.Same(p.Queue.Service, service) && slices.Contains(p.Queue.Declares, retentionDigest(event, fact.Retention)) {
+				return input.Errorf("the running %s %s still declares this retention: deploy it without that first", p.Kind, p.ID)
+			}
+		}
+		changes = append(changes, fact.Update(st.Tables(), owners.Encode(noRetention)))
+	}
+	if changes == nil {
+		return input.NotFoundf("%s hasn't recorded a retention for %q: `bridge retention` lists the events that have one", service, event)
+	}
+	return owners.Write(ctx, st.Tables(), changes...)
 }
