@@ -36,6 +36,7 @@ func eachShared(t *testing.T, test func(shared)) {
 
 func (s shared) open(service string, keep time.Duration) store.Store {
 	reg := waybill.NewRegistry(service)
+	reg.AllowUnmatched("*")
 	if service != "" {
 		run := func(context.Context, *waybill.Delivery) error { return nil }
 		reg.Add(waybill.Receiver{Key: service, Event: "never", Run: run, Options: waybill.Options{Lane: service}})

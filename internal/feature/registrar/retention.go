@@ -51,7 +51,8 @@ func (c *comparison) retentionChanges() (all []sqldb.Statement) {
 	for event, own := range c.ownRetentions() {
 		if !isRecorded[event] && own != noRetention {
 			name := owners.RetentionName(event, c.records.First(c.service()))
-			all = append(all, declared.Fact{Kind: owners.RetentionKind, Name: name, Service: c.service(), Value: owners.Encode(own)}.Add(c.db))
+			fact := declared.Fact{Kind: owners.RetentionKind, Name: name, Service: c.service(), Value: owners.Encode(own)}
+			all = append(all, fact.Add(c.db))
 		}
 	}
 	return all

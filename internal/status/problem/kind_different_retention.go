@@ -63,14 +63,16 @@ func differentRetentions(s *read.State) (found []Finding) {
 				Details: []string{"Older events are being deleted, including failures, although Keep isn't set in " +
 					phrase.List(read.SortedSet(unset)) + "."},
 				Remedy: Remedy{
-					Advice:  "If you want that, set the same time there, or confirm it with `" + change(recorded.Keep) + "`. Otherwise, undo it:",
+					Advice: "If you want that, set the same time there, or confirm it with `" +
+						change(recorded.Keep) + "`. Otherwise, undo it:",
 					Command: change(recorded.Earlier),
 				},
 			})
 		case asked != 0 && holding != nil:
 			found = append(found, Finding{
-				Kind:    DifferentRetention,
-				What:    fmt.Sprintf("some processes of %s ask to delete its events after %s, but that isn't in effect", service, prune.Span(asked)),
+				Kind: DifferentRetention,
+				What: fmt.Sprintf("some processes of %s ask to delete its events after %s, but that isn't in effect",
+					service, prune.Span(asked)),
 				Details: []string{"The time is longer or isn't set in " + phrase.List(read.SortedSet(holding)) + "."},
 				Remedy: Remedy{
 					Advice: "Give all of the service's relays and workers the same Keep or --keep. Or remove any longer one, " +
