@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// Last is the commit of the last release, 0.14.0. Tests compare the checkout with it, and run the two side by side.
-const Last = "3b247849"
+// Last is the commit of the last release, 0.15.0. Tests compare the checkout with it, and run the two side by side.
+const Last = "f147e655"
 
 // Checkout takes the place of a commit, and means the working tree with its uncommitted changes.
 const Checkout = "checkout"
