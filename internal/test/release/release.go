@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -17,9 +16,6 @@ const Last = "f147e655"
 
 // Checkout takes the place of a commit, and means the working tree with its uncommitted changes.
 const Checkout = "checkout"
-
-// either is the package that lets one program compile with both the last release and the checkout.
-const either = "internal/test/release/either"
 
 // Build builds a main package with the code of a commit, and returns the path of the program. The packages in
 // fromCheckout come from the working tree instead, so you can build a program that the commit doesn't have. Name
@@ -35,7 +31,7 @@ func Build(t testing.TB, commit, main string, fromCheckout ...string) string {
 	if commit != Checkout {
 		build.Dir = extract(t, root, commit)
 		build.Env = append(build.Environ(), "GOWORK=off")
-		build.Args = append(build.Args, "-overlay", overlay(t, root, build.Dir, append(slices.Clip(fromCheckout), either)))
+		build.Args = append(build.Args, "-overlay", overlay(t, root, build.Dir, fromCheckout))
 	}
 	build.Args = append(build.Args, "./"+main)
 	run(t, build)

@@ -18,7 +18,7 @@ import (
 )
 
 // recordingOfLastRelease has the format of release.Last.
-const recordingOfLastRelease = 10
+const recordingOfLastRelease = 11
 
 const millionSQL = `
 WITH events AS (

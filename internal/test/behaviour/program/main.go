@@ -11,7 +11,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/behaviour"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -77,7 +76,7 @@ func main() {
 }
 
 func setUp(ctx context.Context, config behaviour.Config, r *receiver) (database, engine) {
-	reg := either.NewRegistry("shop")
+	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{
 		Key: "refund", Event: failureEvent, Run: func(context.Context, *waybill.Delivery) error { return nil },
 	})

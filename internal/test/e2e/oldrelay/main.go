@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/internal/connect/wire"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/relay"
 )
 
@@ -20,7 +19,7 @@ type posting struct {
 }
 
 func main() {
-	reg := either.NewRegistry("shop")
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[posting](reg, "account.posted")
 	waybill.On(reg, "report", func(context.Context, posting) error { panic("only the other processes have workers") })
 	reg.Add(waybill.Receiver{

@@ -1,5 +1,6 @@
 # The receivers and schedules that the command lines of the last release's manual name. Write this file the way that
 # release reads it, because the test applies the upgrade steps to it.
+service: shop
 receivers:
   - {key: mail.receipt, event: order.placed, lane: mail, max_attempts: 1, exec: ['false']}
   - {key: mail.reminder, event: other, exec: ['true']}

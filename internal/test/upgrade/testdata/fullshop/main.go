@@ -31,7 +31,6 @@ import (
 	waybillamqp "github.com/waybill-go/waybill/backend/amqp"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -92,7 +91,7 @@ func toEvent(message amqp.Delivery) (any, error) {
 }
 
 func registry() *waybill.Registry {
-	reg := either.NewRegistry("shop")
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[payment](reg, "payment.made")
 	onTx(reg, "ledger", book, waybill.Options{
 		Flow:    &waybill.Flow{Key: waybill.KeyOf(func(p payment) string { return fmt.Sprint(p.Account) }), Ordered: true},

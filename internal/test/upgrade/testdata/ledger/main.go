@@ -24,7 +24,6 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -63,7 +62,7 @@ func main() {
 		}
 		return nil
 	}
-	reg := either.NewRegistry("shop")
+	reg := waybill.NewRegistry("shop")
 	waybill.Declare[entry](reg, "entry")
 	waybill.On(reg, "ledger", send, waybill.Options{
 		Flow:    &waybill.Flow{Key: waybill.KeyOf(func(e entry) string { return e.Key }), Ordered: true},

@@ -25,7 +25,6 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -93,7 +92,7 @@ func mail(ctx context.Context, order placed) error {
 }
 
 func registry() *waybill.Registry {
-	reg := either.NewRegistry("shop")
+	reg := waybill.NewRegistry("shop")
 	quickly := waybill.Backoff{Base: 100 * time.Millisecond, Max: time.Second}
 	byAccount := &waybill.Flow{Key: waybill.KeyOf(func(order placed) string { return order.Account }), Ordered: true}
 	waybill.Declare[placed](reg, "order.placed")

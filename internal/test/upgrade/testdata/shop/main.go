@@ -31,7 +31,6 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	waybillriver "github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
@@ -52,7 +51,7 @@ func main() {
 	poolConfig := must(pgxpool.ParseConfig(os.Args[1]))
 	poolConfig.MaxConns = 16
 	pool := must(pgxpool.NewWithConfig(ctx, poolConfig))
-	reg := either.NewRegistry("shop")
+	reg := waybill.NewRegistry("shop")
 	reg.AddLane("default", waybill.LaneOptions{Queue: os.Args[3] + "-lane"})
 	waybill.Declare[placed](reg, "order.placed")
 	waybill.OnTx(reg, "stock", func(ctx context.Context, tx pgx.Tx, event placed) error {

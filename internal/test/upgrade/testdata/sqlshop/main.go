@@ -25,7 +25,6 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -49,7 +48,7 @@ func must[T any](value T, err error) T {
 }
 
 func registry() *waybill.Registry {
-	reg := either.NewRegistry("shop")
+	reg := waybill.NewRegistry("shop")
 	count := func(column string) func(context.Context, *sql.Tx, placed) error {
 		return func(ctx context.Context, tx *sql.Tx, event placed) error {
 			_, err := tx.ExecContext(ctx, fmt.Sprintf("UPDATE orders SET %s = %[1]s + 1 WHERE id = %d", column, event.ID))

@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill"
 	waybillamqp "github.com/waybill-go/waybill/backend/amqp"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/internal/test/release/either"
 	"github.com/waybill-go/waybill/schedule"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -29,7 +28,7 @@ func must[T any](value T, err error) T {
 }
 
 func main() {
-	ctx, reg := context.Background(), either.NewRegistry("shop")
+	ctx, reg := context.Background(), waybill.NewRegistry("shop")
 	waybill.EveryKey(reg, "report", func(string, time.Time) (waybill.Event, error) { return waybill.Event{Name: "other"}, nil })
 	st := must(sqlite.Open(ctx, "shop.db", reg))
 	defer st.Close()
