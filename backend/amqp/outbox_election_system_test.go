@@ -11,8 +11,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Release 0.14.0 leaves its messages to the oldest worker of the lane "rabbitmq", and only the first service publishes them.
-func TestOnlyTheFirstServiceTakesPartInTheElectionOfThePreviousRelease(t *testing.T) {
+func TestEachServiceElectsItsOwnPublisher(t *testing.T) {
 	b := postgresBilling(t)
 	var st store.Store
 	for n, service := range []string{"shop", "billing"} {
@@ -23,12 +22,15 @@ func TestOnlyTheFirstServiceTakesPartInTheElectionOfThePreviousRelease(t *testin
 		b.awaitCount(1, "declaration WHERE name = 'waybill.rabbitmq'")
 		b.awaitCount(n+1, "process WHERE kind = 'worker' AND running = 1")
 	}
-	b.awaitCount(1, "process WHERE kind = 'worker' AND 'rabbitmq' = ANY(lanes)")
+	b.awaitCount(2, "process WHERE kind = 'worker' AND 'rabbitmq' = ANY(lanes)")
+
+	// In release 0.15.0, the second service's publisher writes this lane, and it has to take part in the same election.
+	wantNoError(t, st.Heartbeat(t.Context(), store.Process{ID: "host:1:aa", Kind: "worker", Lanes: []string{"rabbitmq@apart"}}))
 	processes, err := st.Processes(t.Context())
 	wantNoError(t, err)
 	for _, p := range processes {
 		if !slices.Equal(p.Lanes, []string{"rabbitmq"}) {
-			t.Errorf("this release sees the %s %s in the lanes %q", p.Kind, p.ID, p.Lanes)
+			t.Errorf("the %s %s is in the lanes %q", p.Kind, p.ID, p.Lanes)
 		}
 	}
 }

@@ -61,9 +61,8 @@ const (
 	RabbitMQOutbox = OwnPrefix + "rabbitmq"
 )
 
-// RabbitMQLane is the lane of the RabbitMQ Outbox. A publisher of 0.14.0 leaves its messages to any older worker of that
-// lane. So one that only publishes its own service's messages writes RabbitMQLaneApart into its heartbeat instead, which
-// the stores read as RabbitMQLane.
+// RabbitMQLane is the lane of the RabbitMQ Outbox. In release 0.15.0, all services but the first write RabbitMQLaneApart
+// into their heartbeats instead. The stores read that as RabbitMQLane, or two processes would publish during a deploy.
 const RabbitMQLane, RabbitMQLaneApart = "rabbitmq", "rabbitmq@apart"
 
 // Operators recognize a recorded RabbitMQ message by these headers of its event. An empty value has no header.
@@ -138,7 +137,7 @@ func ResumeRequest(lane string, pausedSince time.Time) string {
 	return fmt.Sprintf("%sresume %s %d", OwnPrefix, lane, pausedSince.Unix())
 }
 
-// BatchFence isn't the name of a receiver, although batches that releases up to 0.14.0 have started can list it as one.
+// BatchFence isn't the name of a receiver, although stored batches of releases up to 0.14.0 can list it as one.
 const BatchFence = "that it runs Waybill 0.9.0 or later"
 
 // PausedByRiver is the author of a pause that River's tools have set.
