@@ -26,7 +26,7 @@ func (s *Shop) loseRuns(messages []waybill.Message, runs int) []waybill.Message 
 
 // crashThrice lets three workers start and end, the last of which does the work.
 func (s *Shop) crashThrice(work func()) {
-	s.relay.Queue.Keyed, s.worker.Queue = []string{s.Receiver}, &store.QueueState{Cancels: true}
+	s.relay.Queue.Keyed, s.worker.Queue = []string{s.Receiver}, &store.QueueState{}
 	successor := s.worker
 	stopWorker(s)
 	for pid := range 3 {

@@ -184,7 +184,7 @@ func (s *Shop) startProcesses() {
 	s.relay = store.Process{
 		ID: "host:1:aa", Kind: "relay", Lanes: lanes, Receivers: receivers,
 		Queue: &store.QueueState{
-			Receivers: receivers, Lease: queueLease.Seconds(), Flow: true, Pauses: true, Incoming: !s.Setup.outbox,
+			Receivers: receivers, Lease: queueLease.Seconds(), Incoming: !s.Setup.outbox,
 		},
 	}
 	if s.incident.flow != nil {
