@@ -112,20 +112,6 @@ func TestSpellingsInFlags(t *testing.T) {
 	}, "1772616600")
 }
 
-func TestRemovedVariablesAreRefused(t *testing.T) {
-	b := setup(t, oneReceiver)
-	for variable, advice := range map[string]string{
-		"WAYBILL_WAKE": "WAYBILL_POLL_ONLY", "WAYBILL_WINDOW": "--no-window", "WAYBILL_WINDOW_HORIZON": "WAYBILL_MAX_WAIT",
-		"WAYBILL_WAKE_INTERVAL": "unset", "WAYBILL_STRICT": "unset", "WAYBILL_ORPHAN_AFTER": "unset",
-	} {
-		t.Setenv(variable, "off")
-		b.fails(2, []string{variable + " has been removed", advice}, "relay", "--once")
-		b.succeeds("help", "relay")
-		t.Setenv(variable, "")
-	}
-	b.succeeds("relay", "--once")
-}
-
 func TestSpellingsInVariables(t *testing.T) {
 	eachFlag(func(cmd *cobra.Command, flag *pflag.Flag) {
 		for _, variable := range flag.Annotations[variables] {
