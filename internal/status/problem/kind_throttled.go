@@ -43,11 +43,6 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 		} else if keys := r.Keys(flow.Deferred); keys > 0 {
 			what += " for " + words.Count(keys, "key", "keys")
 		}
-		for _, pause := range r.Waits.PausedKeys {
-			if !r.IsPausedKey(pause.Target) { // release 0.14.0 has paused this type after a Defer
-				fix = command.All(pause.Fix, fix)
-			}
-		}
 		advice := "Nothing is lost. To try again without waiting:"
 		if stored.AsynqQueue(r.Key) != "" {
 			advice = "Nothing is lost. Run `" + command.List("retrying", r.Key) + " --show-payload` to see the tasks that " +
