@@ -20,7 +20,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// shelf says who goes on with a message that is set aside. It is stored in a header, and is missing in rows of 0.14.0.
+// shelf says who goes on with a message that is set aside. It is stored in a header. A row without one is forRetries.
 type shelf string
 
 const (

@@ -21,7 +21,7 @@ const Release = "0.15.0"
 // after `go run`, or after `go install` of a tag.
 type Info struct {
 	// Version is the version of the program, so an application that calls cli.Main has its own.
-	// Waybill's commands have their tag, or else Release and the commit: v0.14.0+bd67d2dce6d2.
+	// Waybill's commands have their tag, or else Release and the commit: v0.15.0+bd67d2dce6d2.
 	Version  string `json:"version"`
 	Release  string `json:"release"`           // of Waybill, in every program
 	Waybill  string `json:"waybill,omitempty"` // the version that go.mod requires, in programs of other modules

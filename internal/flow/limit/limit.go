@@ -68,7 +68,7 @@ func (l Limit) Whole() Limit {
 }
 
 // used returns Bucket.Used, including the part of the size that AtOnce doesn't allow. Spend stores that part as used,
-// instead of using a smaller bucket, because release 0.14.0 would otherwise find it free after each of our claims.
+// instead of using a smaller bucket, because a claim with Whole would otherwise find it free after each of the others.
 //
 // A claim always comes a little after its run was due. It keeps what the rate has added since, for up to a tenth of a
 // second, or else a backlog under a low rate would fall behind with each run.

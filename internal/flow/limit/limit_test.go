@@ -61,7 +61,6 @@ func TestLateClaimsLoseNothingOfTheRate(t *testing.T) {
 	}
 }
 
-// The whole size is what a relay of release 0.14.0 allows.
 func TestClaimsWithAndWithoutTheWholeSizeShareARate(t *testing.T) {
 	t.Parallel()
 	l, b, runs := limit.Limit{Rate: 50}, limit.Bucket{}, 0

@@ -31,7 +31,7 @@ func (t OwnIDTables) hasMessageID(where *Where, id string, generated int64) stri
 	published := `name = ` + where.Param(stored.RabbitMQOutbox) +
 		` AND (id = ` + where.Param(generated) + ` OR ` + t.inHeaders(where, messageIDField+string(value)) + `)`
 	received := t.inHeaders(where, `"`+stored.InboxMessageIDHeader+`":`+string(value))
-	// The Inbox of 0.14.0 only kept the id as the default correlation id.
+	// Events that an Inbox stored before release 0.15.0 only have the id as their default correlation id.
 	receivedEarlier := `correlation_id = ` + where.Param(id) + ` AND dedupe_key LIKE ` + where.Param(stored.InboxKeyPrefix+"%") +
 		` AND NOT COALESCE(` + t.inHeaders(where, `"`+stored.InboxMessageIDHeader+`":`) + `, false)`
 	return `(` + published + ` OR ` + received + ` OR ` + receivedEarlier + `)`
