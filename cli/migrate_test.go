@@ -18,19 +18,19 @@ func TestMigratePrintsSteps(t *testing.T) {
 		b.store, b.backend = "", ""
 		headings := regexp.MustCompile(`(?m)^-- (?:Waybill, step (\d+)|(River))$`)
 		for args, want := range map[string]string{
-			"":                          "2 3 4 5 6 7 8 9 10 11",
-			"--from 1":                  "2 3 4 5 6 7 8 9 10 11",
-			"--from 2":                  "3 4 5 6 7 8 9 10 11",
-			"--from 9":                  "10 11",
-			"--from 11":                 "",
+			"":                          "2 3 4 5 6 7 8 9 10 11 12",
+			"--from 1":                  "2 3 4 5 6 7 8 9 10 11 12",
+			"--from 2":                  "3 4 5 6 7 8 9 10 11 12",
+			"--from 9":                  "10 11 12",
+			"--from 12":                 "",
 			"--step 2":                  "2",
 			"--step river":              "River",
-			"--backend river:":          "River 2 3 4 5 6 7 8 9 10 11",
+			"--backend river:":          "River 2 3 4 5 6 7 8 9 10 11 12",
 			"--backend river: --step 3": "3",
-			"--store sqlite:none.db":    "2 3 4 5 6 7 8 9 10",
-			"--store mysql:":            "2 3 4 5 6",
-			"--store mysql: --from 2":   "3 4 5 6",
-			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6 7 8 9 10 11",
+			"--store sqlite:none.db":    "2 3 4 5 6 7 8 9 10 11",
+			"--store mysql:":            "2 3 4 5 6 7",
+			"--store mysql: --from 2":   "3 4 5 6 7",
+			"--backend river+postgres://127.0.0.1:1/other": "2 3 4 5 6 7 8 9 10 11 12",
 		} {
 			var got []string
 			for _, match := range headings.FindAllStringSubmatch(b.succeeds(strings.Fields("migrate --print "+args)...).out, -1) {
@@ -41,14 +41,14 @@ func TestMigratePrintsSteps(t *testing.T) {
 			}
 		}
 		for args, want := range map[string]string{
-			"--print --from 12": "from 1 to 11", "--print --step 1": "from 2 to 11", "--step 3": "need --print", "--print --status": "exclude",
+			"--print --from 13": "from 1 to 12", "--print --step 1": "from 2 to 12", "--step 3": "need --print", "--print --status": "exclude",
 			"--busy": "need --print", "--print --busy --from 5": "--step 6", "--print --busy --store mysql:": "only for PostgreSQL",
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}
 		for args, needsLocks := range map[string]bool{
 			"--step 3": true, "--step 6": true, "--step 8": true, "--step 9": true, "--step 11": true,
-			"--step 7": false, "--step 10": false, "--from 11": false, "--step river": false,
+			"--step 7": false, "--step 10": false, "--step 12": false, "--from 12": false, "--step river": false,
 		} {
 			command := strings.Fields("migrate --print --namespace shop " + args)
 			added, keepsStep := strings.CutSuffix(b.succeeds(append(command, "--busy")...).out, b.succeeds(command...).out)
@@ -63,7 +63,7 @@ func TestMigrateStatus(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
-		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 10, and are up to date") {
+		if out := b.succeeds("migrate", "--status").out; !strings.Contains(out, "format 11, and are up to date") {
 			t.Errorf("after a migration: %s", out)
 		}
 		path := filepath.Join(b.folder, "other.db")
