@@ -2256,8 +2256,6 @@ components:
               built_in_lease:
                   description: BuiltInLease reports that some of the worker's receivers have a lease of 5 minutes because nobody has chosen one.
                   type: boolean
-              cancels:
-                  type: boolean
               collisions:
                   description: Collisions are the names that the process declares, but doesn't run. A process with several heartbeats sets it in only one.
                   type: array
@@ -2282,13 +2280,9 @@ components:
               drain:
                   description: how many workers start per second; 0 is unknown
                   type: number
-              expiry:
-                  type: boolean
               fallback:
                   description: Fallback is why messages go to the second queue.
                   type: string
-              flow:
-                  type: boolean
               foreign:
                   description: Foreign are the lanes in which a worker found messages of another program.
                   type: array
@@ -2332,7 +2326,7 @@ components:
                   items:
                       type: integer
               keep:
-                  description: Keep is the one that a relay's store was opened with, in seconds. Forever is 100 years, and 0 means that it has none. It is nil for release 0.14.0.
+                  description: Keep is the one that a relay's store was opened with, in seconds. Forever is 100 years, and 0 means that it has none.
                   type: number
               keyed:
                   description: Keyed are those of Receivers whose deliveries have keys.
@@ -2372,8 +2366,6 @@ components:
               paused_since:
                   type: string
                   format: date-time
-              pauses:
-                  type: boolean
               plain_tasks:
                   description: PlainTasks is how many plain tasks the server of an Asynq Outbox runs per second. It is 0 unless they take a noticeable share of its slots.
                   type: number
@@ -2415,13 +2407,11 @@ components:
                   description: Server names the run of the database server that has this lock. It is empty unless the end of the lock shows a kill.
                   type: string
               service:
-                  description: Service is the name in the process's registry. It is empty for release 0.14.0.
+                  description: Service is the name in the process's registry.
                   type: string
               session:
                   description: Session is the number of a lock that ends with the process.
                   type: integer
-              shared_rate:
-                  type: boolean
               short_of_connections:
                   description: ShortOfConnections are the OnTx receivers whose runs had to wait in the last minute, because of the MySQL store's MaxConns, or because the server had no connections to spare.
                   type: array
