@@ -68,21 +68,19 @@ func TestBatchesWithKillsAndWorkersOfAnEarlierRelease(t *testing.T) {
 		b.Cleanup(destination.Close)
 		file := filepath.Join(b.TempDir(), "receivers.yaml")
 		b.must(os.WriteFile(file, fmt.Appendf(nil, `
+service: gallery
 lanes: {default: {queue: batches-%[2]d, queue_lease: 10s}}
 receivers:
 - {key: resize, event: photo, max_attempts: 1, lease: 5s, http: '%[1]s'}
 - {key: publish, event: album, lease: 5s, http: '%[1]s'}`, destination.URL, time.Now().UnixNano()), 0o600))
 		flags := []string{"--store", b.options.URL, "--receivers", file, "--backend", services.Redis(b)}
 		b.migrate()
-		named := func(program string, args ...string) []string { // 0.14.0 would refuse a name in the file
-			return append([]string{"WAYBILL_SERVICE=gallery", program}, args...)
-		}
 
 		commands := [][]string{{current, "relay"}, {released, "relay"}, {current, "worker"}, {released, "worker"}}
 		running := make([]*process.Process, len(commands))
 		start := func(i int) {
 			var err error
-			running[i], err = process.Start(exec.Command("env", named(commands[i][0], slices.Concat(commands[i][1:], flags)...)...))
+			running[i], err = process.Start(exec.Command(commands[i][0], slices.Concat(commands[i][1:], flags)...))
 			b.must(err)
 			b.Cleanup(running[i].Kill)
 		}
@@ -101,7 +99,7 @@ receivers:
 				fmt.Fprintf(&lines, `{"name": "photo", "payload": {"album": %q, "photo": %d}}`+"\n", name, photo)
 			}
 			fire := []string{"fire", "--file", "-", "--then", "album", "--batch-name", name}
-			b.command([]byte(lines.String()), "env", named([]string{current, released}[n%2], append(fire, flags[:4]...)...)...)
+			b.command([]byte(lines.String()), []string{current, released}[n%2], append(fire, flags[:4]...)...)
 			time.Sleep(time.Duration(random.IntN(1200)) * time.Millisecond)
 			if victim := random.IntN(2 * len(commands)); victim < len(commands) {
 				running[victim].Kill()

@@ -105,11 +105,15 @@ func TestStep10ExtendsTheGrantsOfEachRole(t *testing.T) {
 	b.migrate()
 	for role, want := range roles {
 		for i, table := range tablesOfFormat10 {
-			got := b.rows(fmt.Sprintf(`SELECT CASE WHEN has_table_privilege('%s', 'new.%s', privilege) THEN privilege ELSE '' END
-				FROM unnest('{SELECT,INSERT,UPDATE,DELETE,TRUNCATE}'::text[]) AS privilege`, role, table))
-			b.equal("rights on "+table, strings.TrimSpace(strings.Join(got, " ")), want[i])
+			b.equal("rights on "+table, b.rightsOf(role, table), want[i])
 		}
 	}
+}
+
+// rightsOf returns a PostgreSQL role's privileges on a table, in alphabetical order.
+func (b *testBundle) rightsOf(role, table string) string {
+	return strings.Join(b.query(fmt.Sprintf(`SELECT privilege FROM unnest('{SELECT,INSERT,UPDATE,DELETE,TRUNCATE}'::text[]) AS privilege
+		WHERE has_table_privilege('%s', 'new.%s', privilege)`, role, table)), " ")
 }
 
 // userWithTableGrants gives a new user the manual's grants for relays and workers, on the tables that exist. That user
@@ -131,7 +135,7 @@ func (b *testBundle) userWithTableGrants() (name, url string) {
 }
 
 // Programs often call Migrate when they start, even if another user owns the tables. In MySQL, this user doesn't get any
-// grant on the tables that the migration adds, and must be able to deliver with only the one that the changelog asks for.
+// grant on the tables that the migration adds, and must be able to deliver with only those that the changelog asks for.
 func TestUserWhoMayNotMigrate(t *testing.T) {
 	onOlderTables(t, func(b *testBundle) {
 		owner := b.options.URL
@@ -150,6 +154,7 @@ func TestUserWhoMayNotMigrate(t *testing.T) {
 			_, user = b.userWithTableGrants()
 		} else if b.kind == "mysql" {
 			b.exec("GRANT SELECT, INSERT, UPDATE, DELETE ON waybill_declaration TO " + name)
+			b.grantTablesOfFormat12(name)
 		}
 		b.options.URL = user
 		b.equal("the user's migration has changed something", b.migrate(), false)
@@ -223,8 +228,6 @@ func TestStep11ExtendsTheGrantsOfEachRole(t *testing.T) {
 	}
 	b.migrate()
 	for role, want := range roles {
-		got := b.rows(fmt.Sprintf(`SELECT CASE WHEN has_table_privilege('%s', 'new.declaration', privilege) THEN privilege ELSE '' END
-			FROM unnest('{SELECT,INSERT,UPDATE,DELETE,TRUNCATE}'::text[]) AS privilege`, role))
-		b.equal("rights", strings.TrimSpace(strings.Join(got, " ")), want)
+		b.equal("rights", b.rightsOf(role, "declaration"), want)
 	}
 }

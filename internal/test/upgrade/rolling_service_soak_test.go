@@ -93,8 +93,7 @@ func newFullShop(b *testBundle, programs map[string]string) *fullShop {
 	b.must(err)
 	s.consumer, err = conn.Channel()
 	b.must(err)
-	// The Inboxes of 0.14.0 only keep the order if RabbitMQ lets one of them read at a time.
-	_, err = s.sender.QueueDeclare("payments", true, false, false, false, amqp.Table{"x-single-active-consumer": true})
+	_, err = s.sender.QueueDeclare("payments", true, false, false, false, nil)
 	b.must(err)
 	_, err = s.consumer.QueueDeclare("orders", true, false, false, false, nil)
 	b.must(err)
