@@ -93,7 +93,7 @@ func toEvent(message amqp.Delivery) (any, error) {
 func registry() *waybill.Registry {
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[payment](reg, "payment.made")
-	onTx(reg, "ledger", book, waybill.Options{
+	onTx(reg, "bookkeeping", book, waybill.Options{
 		Flow:    &waybill.Flow{Key: waybill.KeyOf(func(p payment) string { return fmt.Sprint(p.Account) }), Ordered: true},
 		Backoff: waybill.Backoff{Base: 100 * time.Millisecond, Max: time.Second},
 	})
