@@ -58,7 +58,7 @@ func TestServicesOfCommit2994695(t *testing.T) {
 		b.must(err)
 		var missed []string
 		for _, problem := range report.Problems {
-			if problem.Kind == "missed" {
+			if problem.Kind == "unmatched" && problem.Receiver != "" {
 				missed = append(missed, problem.Receiver)
 			}
 		}
