@@ -124,7 +124,7 @@ func (s *step) deliveriesOf(plans []*waybill.Plan, hasOrderedKeys bool) (all []n
 	}
 	place := subscription.Placement{Registry: s.db.registry, Firing: relayed.From(s.ctx), Now: time.Now()}
 	for i, plan := range plans {
-		plans[i] = known.Follow(s.db.registry, plan, place.Firing, place.Now)
+		plans[i] = known.Follow(s.db.registry, plan, place.Firing)
 	}
 	s.dedupe = newDedupeKeys(known.Records, plans)
 	wrote := sqldb.Remembered[wrotePlaceholders](s.db)

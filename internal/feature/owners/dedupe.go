@@ -11,7 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-// Each service has its own dedupe keys, but one unique index covers all events, and 0.14.0 relies on it. So a key is stored
+// Each service has its own dedupe keys, but one unique index covers all events. So a key is stored
 // as it is unless another service already has it, and every Fire also looks for the form that it gets in that case.
 
 // KeyUse is a stored dedupe key.
@@ -53,7 +53,7 @@ func (r *Records) Earlier(ctx context.Context, db sqldb.Tables, service string, 
 }
 
 // OwnKey returns what is stored for an event's dedupe key if another service's event has the plain one, or "" if that
-// can't happen. The first event always gets the plain key, because 0.14.0 and rows from SQL only know that.
+// can't happen. The first event always gets the plain key, because rows from SQL only know that.
 func (r *Records) OwnKey(plan *waybill.Plan) string {
 	if plan.DedupeKey == "" || plan.Service == "" || stored.IsTaskLabel(plan.DedupeKey) {
 		return ""

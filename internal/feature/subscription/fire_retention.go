@@ -1,8 +1,6 @@
 package subscription
 
 import (
-	"time"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/ambient/relayed"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -11,7 +9,7 @@ import (
 
 // withRetention returns the plan with the retention that its service has recorded. An event without a service follows the
 // services that receive it.
-func (s *Subscribers) withRetention(plan *waybill.Plan, firing relayed.Firing, _ time.Time) *waybill.Plan {
+func (s *Subscribers) withRetention(plan *waybill.Plan, firing relayed.Firing) *waybill.Plan {
 	if !stored.Subscribable(plan.Event.Name) || plan.Suppressed != "" {
 		return plan
 	}

@@ -37,7 +37,7 @@ func ScanRow(r scan.Row, s *Row) error {
 	return err
 }
 
-// isActive is also false for a row without events, which only keeps 0.14.0 from deleting a receiver's placeholders.
+// isActive is also false for a row without events, which release 0.15.0 can write.
 func (s *Row) isActive() bool { return !s.ended && len(s.names) > 0 }
 
 func (s *Row) includes(event string) bool { return stored.Includes(s.names, event) }
