@@ -76,7 +76,7 @@ PACKAGES = $(if $(ALL),./store/... ./ops ./bridge ./backend/... ./web ./worker/.
 # $(call PACKAGES_OF,GROUP,FIRST) has the packages of one of select.sh's groups, beginning with the long ones in FIRST.
 SELECT          = internal/test/select.sh
 PACKAGES_OF     = $(if $(ALL),$(wildcard $(2)) $(shell $(SELECT) $(1)-packages),$(PKG))
-SYSTEM_PACKAGES = $(call PACKAGES_OF,system,./internal/test/behaviour ./cli ./internal/test/e2e ./store/postgres ./web)
+SYSTEM_PACKAGES = $(call PACKAGES_OF,system,./internal/test/behaviour ./internal/test/deploys ./cli ./internal/test/e2e ./store/postgres ./web)
 
 # `make race` looks where goroutines meet: at a short run of CONCURRENT, at backendtest on RabbitMQ, and at the tests
 # that match SOME_TESTS in SOME_PACKAGES, on every database. `make race-all` looks everywhere.
@@ -93,12 +93,13 @@ SOAK = $(TEST) -tags soak -count 1 -timeout $$((4 * $(LONGER)))h $(ARGS)
 # For machines that can't run the whole soak at once, soak-long, soak-random and soak-race have parts that each fit into an
 # hour on two cores. A part has the recipe of its target, and only narrows the packages with IN_PART. The part "rest" gets
 # all that no other part names, so a new package can't be left out.
-LONG_PARTS   = soak-long-e2e soak-long-releases soak-long-queues soak-long-rest
+LONG_PARTS   = soak-long-e2e soak-long-deploys soak-long-releases soak-long-queues soak-long-rest
 RANDOM_PARTS = soak-random-status soak-random-bridge soak-random-rest
 RACE_PARTS   = soak-race-bridge soak-race-queues soak-race-rest
 SOAK_PARTS   = $(LONG_PARTS) $(RANDOM_PARTS) $(RACE_PARTS)
 
 IN_soak-long-e2e      = ./internal/test/e2e
+IN_soak-long-deploys  = ./internal/test/deploys
 IN_soak-long-releases = ./internal/test/behaviour ./internal/test/upgrade
 IN_soak-long-queues   = ./backend% ./internal/test/failover
 IN_soak-random-status = ./internal/test/truth
