@@ -82,11 +82,16 @@ func (c *comparison) mayRemoveName(name string, state *removing) bool {
 func (c *comparison) noteReturns() error {
 	for _, receiver := range c.receivers {
 		last, _, wasRemoved := c.records.Removal(receiver.Key)
-		if wasRemoved && last.Back.IsZero() && !c.records.IsRemoved(receiver.Key) && !c.records.IsOthers(receiver.Key, c.service()) {
-			events := slices.Collect(maps.Keys(wish(receiver).Events))
-			if err := removal.NoteBack(c.ctx, c.store, c.records, receiver.Key, events); err != nil {
-				return err
-			}
+		var err error
+		switch {
+		case !wasRemoved || !last.Back.IsZero() || c.records.IsRemoved(receiver.Key) || c.records.IsOthers(receiver.Key, c.service()):
+		case receiver.RenamedTo() != "": // the gap is that of its current name
+			err = removal.CloseGap(c.ctx, c.db, c.records, receiver.Key)
+		default:
+			err = removal.NoteBack(c.ctx, c.store, c.records, receiver.Key, slices.Collect(maps.Keys(wish(receiver).Events)))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

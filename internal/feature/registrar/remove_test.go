@@ -67,6 +67,22 @@ func TestRemoveReportsTheWorkThatWasDueBefore(t *testing.T) {
 	})
 }
 
+func TestRemoveCountsAnEventOnceUnderAllNamesOfItsReceiver(t *testing.T) {
+	inTown(t, func(w *town) {
+		renamed := w.posting(waybill.Options{}, "receipt", "mail")
+		w.start("shop", w.posting(waybill.Options{}, "mail")).stop()
+		w.start("shop", renamed).stop()
+		w.open("shop").fire(1, 2)
+		time.Sleep(time.Second)
+		w.start("shop", removing("receipt"))
+		time.Sleep(time.Minute)
+		w.wantProblems("receipt was removed at")
+		w.start("shop", renamed).retryAndReplay("receipt")
+		w.wantRuns("posted:[1 2]")
+		w.wantProblems()
+	})
+}
+
 func TestRemoveCancelsTheRunOfAKilledWorker(t *testing.T) {
 	inTown(t, func(w *town) {
 		before := w.start("shop", w.receiver("fax"))

@@ -93,19 +93,42 @@ func Sweep(ctx context.Context, st store.Store, name string) (cancelled int, err
 		if err != nil {
 			return cancelled, err
 		}
-		before := cancelled
-		for _, name := range Names(records, name) {
-			if removal, _, _ := records.Removal(name); records.IsRemoved(name) {
-				n, err := cancelSome(ctx, st, name, removal.DueBefore)
-				if cancelled += n; err != nil {
-					return cancelled, fmt.Errorf("cancel the work of the removed receiver %s: %w", name, err)
-				}
+		isDone, names := true, Names(records, name)
+		for _, one := range names {
+			if !records.IsRemoved(one) {
+				continue
+			}
+			removal, _, _ := records.Removal(one)
+			dropped, err := dropTwins(ctx, st.Tables(), one, names)
+			n := 0
+			if err == nil && dropped == 0 {
+				n, err = cancelSome(ctx, st, one, removal.DueBefore)
+			}
+			if cancelled, isDone = cancelled+n, isDone && n+dropped == 0; err != nil {
+				return cancelled, fmt.Errorf("cancel the work of the removed receiver %s: %w", one, err)
 			}
 		}
-		if cancelled == before {
+		if isDone {
 			return cancelled, nil
 		}
 	}
+}
+
+// dropTwins deletes those of a name's first placeholders whose event has a row under another of the receiver's names, as its
+// planner would. A cancelled twin would count the event twice, and keep a retry of the other row from running. The first of
+// the names keeps its placeholders.
+func dropTwins(ctx context.Context, db sqldb.Tables, name string, names []string) (int, error) {
+	if len(names) == 1 {
+		return 0, nil
+	}
+	others := slices.DeleteFunc(slices.Clone(names), func(other string) bool { return other == name })
+	args := named.Args{"receiver": stored.PlaceholderReceiver(name), "limit": rowsAtOnce, "yields": name != names[0]}
+	args["names"] = append(stored.PlaceholderReceivers(others), others...)
+	ids, err := sqldb.Find(ctx, db.Searching(), "find the placeholders of its other names", scan.One[int64], feature.SQL(db).twins, args)
+	if err != nil || len(ids) == 0 {
+		return 0, err
+	}
+	return len(ids), db.Write(ctx, sqldb.Exec(feature.SQL(db).drop, named.Args{"ids": ids}))
 }
 
 // cancelSome first frees the claimed rows, because no relay would ever do that for those of a killed worker.
