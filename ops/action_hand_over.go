@@ -38,9 +38,8 @@ type HandOverRequest struct {
 // HandOver changes which service a name belongs to, and returns how many waiting events and tasks it has passed on. Running
 // processes follow within half a minute. You can repeat it, for example if a transaction was open at the time.
 //
-// If you have mistyped As, repeat the request with the right name. After a queue's work has gone to a new name, any
-// tasks that the service enqueues under the old one wait too. If they are meant for the queue's owner, set As to the
-// queue's own name, which lets them through from then on.
+// If you have mistyped As, repeat the request with the right name. If a service's waiting tasks are meant for the owner of
+// their queue, set As to that queue's own name.
 //
 // If only an API has had a service's new name so far, the renaming picks up its events of the past day. Repeat it
 // before you deploy the workers, in case a transaction was open. If the service's RabbitMQ messages have a receiver
@@ -77,9 +76,11 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 		}
 		return &recorded{Action: "hand-over", Filter: request, Events: int64(h.Moved)}, err
 	})
-	if err == nil && request.renamesService() && !request.Undo && !action.DryRun && clock.Sleep(ctx, firesInFlight) {
+	if err == nil && request.Schedule == "" && !request.Undo && !action.DryRun && clock.Sleep(ctx, firesInFlight) {
 		h.DB = st.Tables().Searching()
-		err = h.CatchUp(ctx, request.From, request.To)
+		if err = h.MoveAgain(ctx); err == nil && request.renamesService() {
+			err = h.CatchUp(ctx, request.From, request.To)
+		}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("hand over: %w", err)
@@ -87,7 +88,7 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 	return h.Moved, nil
 }
 
-// firesInFlight is how long a renaming waits for the events that have just missed it. A repeat picks up any later ones.
+// firesInFlight is how long a hand-over waits for the events that have just missed it. A repeat picks up any later ones.
 const firesInFlight = time.Second
 
 func (r HandOverRequest) renamesService() bool {

@@ -75,6 +75,9 @@ func (i *Inspector) moveAll(
 	i.readAhead.clear() // so that it isn't updated for each task
 	defer i.readAhead.clear()
 	ctx := context.Background()
+	if err := i.checkService(ctx, i.rows, queue); err != nil {
+		return 0, prefixed(err)
+	}
 	if err := i.announce(queue); err != nil {
 		return 0, err
 	}

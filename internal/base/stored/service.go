@@ -2,6 +2,7 @@ package stored
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"strings"
 )
@@ -33,6 +34,20 @@ func ServiceIn(qualified string) (name, service string) {
 
 // DedupeKeyOf returns what is stored for a service's dedupe key while another service's event has the plain key.
 func DedupeKeyOf(key, service string) string { return OfService("waybill:"+key, service) }
+
+// TaskRoute is in the AsynqHeader of a task that one service has enqueued for another.
+type TaskRoute struct {
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+}
+
+// RouteOf returns the zero value for all other events, and doesn't decode anything for them.
+func RouteOf(event string, headers map[string]string) (route TaskRoute) {
+	if options := headers[AsynqHeader]; AsynqQueue(event) != "" && strings.Contains(options, `"to":"`) {
+		_ = json.Unmarshal([]byte(options), &route)
+	}
+	return route
+}
 
 // IsRabbitMQOutbox reports whether a receiver publishes the recorded RabbitMQ messages of some service.
 func IsRabbitMQOutbox(receiver string) bool {

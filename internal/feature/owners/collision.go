@@ -13,7 +13,9 @@ import (
 func (r *Records) Collisions(reg *waybill.Registry) (found []Collision) {
 	service := reg.Service()
 	for _, receiver := range reg.Receivers("") {
-		if !stored.IsPerService(receiver.Event) && r.Parks(receiver.Key, service) {
+		// A program also declares the queues that it only enqueues to.
+		runsIt := stored.AsynqQueue(receiver.Key) == "" || r.IsParked(receiver.Key, service)
+		if runsIt && !stored.IsPerService(receiver.Event) && r.Parks(receiver.Key, service) {
 			found = append(found, Collision{Name: receiver.Key, Service: service, Owner: r.Receiver(receiver.Key).Service})
 		}
 	}
@@ -74,6 +76,11 @@ func (c Collision) HandOver() string {
 func (c Collision) MoveTo(newName string) string {
 	noun, name := c.Noun()
 	return fmt.Sprintf("bridge hand-over --from %s --%s %s --as %s", c.Service, noun, escape.Shell(name), newName)
+}
+
+// ServedBy returns the option with which the service enqueues its tasks for the owner of a queue.
+func (c Collision) ServedBy() string {
+	return fmt.Sprintf("ServedBy: map[string]string{%q: %q}", stored.AsynqQueue(c.Name), c.Owner)
 }
 
 // Rename returns the command for the case that both names are one service's.

@@ -12,15 +12,11 @@ func (r *Records) ParkedName(name, service string) string {
 	return stored.OfService(name, r.First(service))
 }
 
-// Parks reports whether a service's work for a receiver has to be kept from its owner. Any service may enqueue to an Asynq
-// queue, unless it serves a queue of that name itself.
-func (r *Records) Parks(name, service string) bool {
-	if service == "" || !r.IsOthers(name, service) {
-		return false
-	}
-	if stored.AsynqQueue(name) == "" {
-		return true
-	}
+// Parks reports whether a service's work for a receiver has to be kept from its owner.
+func (r *Records) Parks(name, service string) bool { return service != "" && r.IsOthers(name, service) }
+
+// IsParked reports whether a service has tried to run a name that belongs to another.
+func (r *Records) IsParked(name, service string) bool {
 	own := r.Receiver(r.ParkedName(name, service))
 	return own != nil && own.Parked
 }

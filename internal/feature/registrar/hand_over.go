@@ -2,18 +2,17 @@ package registrar
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
@@ -25,6 +24,7 @@ type HandOver struct {
 	Moved   int // rows that had been parked
 
 	twins int
+	moves []move
 }
 
 // Schedule gives a schedule's name to a service.
@@ -43,39 +43,49 @@ func (h *HandOver) Receiver(ctx context.Context, name, to string) error {
 	if err != nil {
 		return err
 	}
-	fact, parked := current.Fact, h.Records.ParkedName(name, to)
-	fact.Service = to
+	fact, declaration, parked := current.Fact, current.Declaration, h.Records.ParkedName(name, to)
+	changes := h.forget(parked)
 	if own := h.Records.Receiver(parked); own != nil && own.Parked {
-		fact.Value = owners.Encode(unparked(own))
+		declaration = unparked(own)
+		if err := subscription.Begin(ctx, h.DB, name, declaration); err != nil {
+			return err
+		}
 	}
-	if err := owners.Write(ctx, h.DB, append(h.forget(parked), fact.Set(h.DB))...); err != nil {
+	if stored.AsynqQueue(name) != "" && !h.Records.Same(fact.Service, to) {
+		// The tasks move too. So neither service may take them for another's, as it would after a first start.
+		former := h.Records.ParkedName(name, fact.Service)
+		changes = append(changes, declared.Fact{Kind: fact.Kind, Name: former, Service: fact.Service, Value: "{}"}.Add(h.DB))
+		declaration.Added = time.Time{}
+	}
+	fact.Service, fact.Value = to, owners.Encode(declaration)
+	if err := owners.Write(ctx, h.DB, append(changes, fact.Set(h.DB))...); err != nil {
 		return err
 	}
-	return h.unpark(ctx, parked, name, "")
+	return h.move(ctx, unpark(parked, name))
 }
 
 // NewName gives a service's parked rows to the receiver that replaces the one with the taken name. If that isn't deployed
 // yet, it is recorded, so that later events wait in line behind those rows.
 //
-// The service's tasks for a taken queue stay parked, because a program that isn't redeployed yet still means its own
-// queue. To end that, and to give them to the owner, newName has to be the same name.
+// If newName is the same queue, the service's tasks go to the owner of that queue.
 func (h *HandOver) NewName(ctx context.Context, name, service, newName string) error {
-	if _, err := h.owner(name); err != nil {
+	current, err := h.owner(name)
+	if err != nil {
 		return err
 	}
 	parked, isQueue := h.Records.ParkedName(name, service), stored.AsynqQueue(name) != ""
-	switch {
-	case !slices.Contains(h.Records.Services(), service):
-		return h.unknown(service)
-	case isQueue && newName == name:
+	switch target := h.Records.Receiver(newName); {
+	case isQueue && newName == name: // a service that only enqueues has no records
 		if err := owners.Write(ctx, h.DB, h.forget(parked)...); err != nil {
 			return err
 		}
-		return h.unpark(ctx, parked, name, "")
+		return h.move(ctx, unparkTasks(parked, current))
+	case !slices.Contains(h.Records.Services(), service):
+		return h.unknown(service)
 	case h.Records.IsOthers(newName, service):
-		return input.Errorf("%q belongs to the service %s: choose another name", stored.ShownName(newName), h.Records.Receiver(newName).Service)
-	case isQueue && h.Records.Receiver(newName) != nil:
-		return h.unpark(ctx, parked, newName, newName) // a task's event is named after its queue
+		return input.Errorf("%q belongs to the service %s: choose another name", stored.ShownName(newName), target.Service)
+	case isQueue && target != nil:
+		return h.move(ctx, unparkTasks(parked, target))
 	case isQueue:
 		return input.Errorf("the service %s doesn't serve %q: correct the names, or deploy the new one first", service, stored.ShownName(newName))
 	}
@@ -116,11 +126,11 @@ func (h *HandOver) replace(ctx context.Context, name, service, newName string) e
 	err := owners.Write(ctx, h.DB, slices.Concat(changes, h.forget(parked), []sqldb.Statement{fact.Set(h.DB)})...)
 	for _, typo := range sources {
 		if err == nil && typo.Reserved {
-			err = h.unpark(ctx, typo.Name, newName, "")
+			err = h.move(ctx, unpark(typo.Name, newName))
 		}
 	}
 	if err == nil {
-		err = h.unpark(ctx, parked, newName, "")
+		err = h.move(ctx, unpark(parked, newName))
 	}
 	if err == nil && h.Moved == 0 && h.twins > 0 && !isKnownReplacement {
 		return input.Errorf("%s has already got all the waiting events itself: name the receiver that replaces %s, "+
@@ -154,7 +164,7 @@ func (h *HandOver) Service(ctx context.Context, from, to string, running []strin
 			changes = append(changes, fact.Update(h.DB, owners.Encode(owners.Retention{})))
 		}
 	}
-	var moves [][2]string
+	var moves []move
 	for _, receiver := range h.Records.Receivers {
 		isOwn, name := slices.Contains(names, receiver.Service), receiver.Name
 		parked, own := name, name
@@ -166,17 +176,22 @@ func (h *HandOver) Service(ctx context.Context, from, to string, running []strin
 			isPerService := receiver.IsPerService()
 			switch {
 			case isPerService && former != own && (isOwn || !slices.Contains(running, former)):
-				moves = append(moves, [2]string{former, own})
+				moves = append(moves, move{from: former, to: own})
 			case !isPerService && !receiver.Parked && former != parked:
 				changes = append(changes, h.forget(former)...)
-				moves = append(moves, [2]string{stored.PlaceholderReceiver(former), stored.PlaceholderReceiver(parked)})
+				moves = append(moves, unpark(former, parked))
+				if waiting := h.Records.Receiver(former); isOwn && waiting != nil && waiting.Parked {
+					if err := subscription.Begin(ctx, h.DB, name, waiting.Declaration); err != nil {
+						return err
+					}
+				}
 			}
 		}
 	}
 	err := owners.Write(ctx, h.DB, changes...)
 	for _, move := range moves {
 		if err == nil {
-			err = h.move(ctx, move[0], move[1], "")
+			err = h.move(ctx, move)
 		}
 	}
 	if err != nil {
@@ -211,47 +226,4 @@ func (h *HandOver) forget(parked string) []sqldb.Statement {
 		return []sqldb.Statement{own.Update(h.DB, owners.Encode(owners.Declaration{}))}
 	}
 	return nil
-}
-
-func (h *HandOver) unpark(ctx context.Context, parked, to, event string) error {
-	return h.move(ctx, stored.PlaceholderReceiver(parked), stored.PlaceholderReceiver(to), event)
-}
-
-// move gives pending rows to another receiver. Unless event is empty, their events get that name.
-func (h *HandOver) move(ctx context.Context, from, to, event string) error {
-	type row struct {
-		id     int64
-		isTwin bool // a row from SQL goes to both services, but has to run once under one name
-	}
-	sql, receiver := feature.SQL(h.DB), ""
-	if name, isPlaceholder := stored.Subscriber(to); isPlaceholder {
-		receiver = name
-	}
-	for {
-		rows, err := sqldb.Find(ctx, h.DB, "find the waiting work", func(r scan.Row, w *row) error { return r.Scan(&w.id, &w.isTwin) },
-			sql.waiting, named.Args{"from": from, "to": to, "receiver": receiver, "limit": rowsAtOnce})
-		var ids, twins []int64
-		for _, w := range rows {
-			if w.isTwin {
-				twins = append(twins, w.id)
-			} else {
-				ids = append(ids, w.id)
-			}
-		}
-		if err == nil && twins != nil {
-			err = h.DB.Write(ctx, sqldb.Exec(sql.drop, named.Args{"ids": twins}))
-		}
-		if err == nil && event != "" {
-			err = writeEach(ctx, h.DB, sql.renameEvents, event, ids)
-		}
-		if err == nil {
-			err = writeEach(ctx, h.DB, sql.move, to, ids)
-		}
-		if err != nil {
-			return fmt.Errorf("move the waiting work to %s: %w", to, err)
-		}
-		if h.Moved, h.twins = h.Moved+len(ids), h.twins+len(twins); len(rows) < rowsAtOnce {
-			return nil
-		}
-	}
 }

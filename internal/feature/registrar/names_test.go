@@ -11,9 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/owners"
-	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/schedule"
@@ -259,33 +257,6 @@ func TestAHandOverToAnUnknownServiceIsRefused(t *testing.T) {
 		_, err := ops.HandOver(w.Context(), w.tool, ops.HandOverRequest{Receiver: "mail", To: "biling"}, ops.Action{})
 		if !strings.Contains(fmt.Sprint(err), `no service named "biling"`) {
 			w.Fatal(err)
-		}
-	})
-}
-
-func TestTasksForATakenQueueStayParkedAfterItHasANewName(t *testing.T) {
-	inTown(t, func(w *town) {
-		serve := func(service, queue string) {
-			ctx, stop := context.WithCancel(w.Context())
-			defer stop()
-			name := stored.AsynqOutbox(queue)
-			registrar.New(w.open(service).Store, slog.New(slog.DiscardHandler), []*waybill.Receiver{{Key: name, Event: name}}).Start(ctx)
-		}
-		isParked := func() bool {
-			records, err := owners.Read(w.Context(), w.tool.Tables())
-			w.must(err)
-			return records.Parks(stored.AsynqOutbox("default"), "billing")
-		}
-		serve("shop", "default")
-		serve("billing", "default")
-		serve("billing", "invoices")
-		w.handOver(ops.HandOverRequest{Queue: "default", From: "billing", As: "invoices"}, 0)
-		if !isParked() {
-			w.Fatal("the shop would run the tasks of a program that isn't redeployed yet")
-		}
-		w.handOver(ops.HandOverRequest{Queue: "default", From: "billing", As: "default"}, 0)
-		if isParked() {
-			w.Fatal("billing can't enqueue to the shop's queue")
 		}
 	})
 }

@@ -1,15 +1,19 @@
 package registrar
 
-import "github.com/waybill-go/waybill/internal/base/stored"
+import (
+	"encoding/hex"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
+)
+
+const sqliteForeign = `
+SELECT id, available_at, COALESCE((SELECT service FROM waybill_event AS e WHERE e.id = d.event_id), '') FROM waybill_delivery AS d`
 
 var sqlite = statements{
-	newest: `SELECT COALESCE(max(id), 0) FROM waybill_event`,
-	foreign: `
-SELECT d.id, e.service FROM waybill_event AS e CROSS JOIN waybill_delivery AS d ON d.event_id = e.id
- WHERE e.id > @after AND e.service IS NOT NULL AND d.receiver = @receiver AND +d.status = 'pending'`,
-	foreignAmong: `
-SELECT id, COALESCE((SELECT service FROM waybill_event AS e WHERE e.id = d.event_id), '') FROM waybill_delivery AS d
- WHERE id IN (SELECT value FROM json_each(@ids))`,
+	pending: sqliteForeign + `
+ WHERE receiver = @receiver AND status = 'pending' AND (available_at, id) > (@at, @id)
+ ORDER BY available_at, id LIMIT @limit`,
+	among: sqliteForeign + ` WHERE id IN (SELECT value FROM json_each(@ids))`,
 	waiting: `
 SELECT id, COALESCE(
        (SELECT 1 FROM waybill_delivery AS o WHERE o.event_id = d.event_id
@@ -28,8 +32,12 @@ UPDATE waybill_delivery SET receiver = @to, available_at = ` + stored.MicrosOwnK
  WHERE id IN (SELECT value FROM json_each(@ids)) AND status = 'pending'`,
 	drop: `
 DELETE FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) AND status = 'pending'`,
-	renameEvents: `
-UPDATE waybill_event SET name = @to
+	unplan: `
+UPDATE waybill_delivery SET target = '', unique_key_1 = NULL, unique_key_2 = NULL,
+       target_digest = x'` + hex.EncodeToString(stored.TargetDigest("")) + `'
+ WHERE id IN (SELECT value FROM json_each(@ids)) AND +receiver = @to AND starts = 0 AND COALESCE(unique_key_1, unique_key_2) IS NOT NULL`,
+	retag: `
+UPDATE waybill_event SET name = @event, service = @service
  WHERE id IN (SELECT event_id FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)))`,
 	reopen: `
 UPDATE waybill_subscription SET ended = false, events = '{}', served_at = @now WHERE receiver = @receiver AND ended`,

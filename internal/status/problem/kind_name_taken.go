@@ -2,12 +2,14 @@ package problem
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 
@@ -16,7 +18,8 @@ const NameTaken Kind = "name_taken"
 var nameTakenKind = definition{
 	Kind: NameTaken,
 	Meaning: "A service declares a receiver, a schedule or an Asynq queue whose name belongs to another service, so it " +
-		"doesn't run there. This is also reported while work from that time is still waiting.",
+		"doesn't run there. This is also reported while work from that time is still waiting, and for tasks that a " +
+		"service has enqueued to another's queue without `ServedBy`.",
 }
 
 // takenNames has two sources, because a program that only fires has no heartbeat, and a schedule leaves no rows behind.
@@ -49,7 +52,12 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 		f := &found[i]
 		f.Receivers, f.Explains, f.Deliveries = []string{r.Key}, []string{r.Key}, r.Unplanned
 		f.Since = cmp.Or(r.UnplannedSince, f.Since)
-		f.What += "; " + words.Count(r.Unplanned, "event is", "events are") + " waiting"
+		if stored.AsynqQueue(name) == "" {
+			f.What += "; " + words.Count(r.Unplanned, "event is", "events are") + " waiting"
+			continue
+		}
+		f.What = fmt.Sprintf("the %s belongs to the service %s, so it doesn't run the tasks of %s; %s waiting",
+			stored.ShownName(name), owner.Service, service, words.Count(r.Unplanned, "task is", "tasks are"))
 	}
 	for i, c := range collisions {
 		advice := "If the two services have only chosen the same name, give it a new one in " + c.Service +
@@ -72,6 +80,15 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 		}
 		found[i].Otherwise = "If " + c.Service + " is the new name of the service " + c.Owner + ", run `" + c.Rename() + "`"
 		found[i].Remedy = Remedy{moving + ":", c.HandOver()}
+		if noun == "queue" && len(found[i].Receivers) > 0 {
+			line := "If the tasks are meant for " + c.Owner + ", add `" + c.ServedBy() + "` to the OutboxOptions of the programs that enqueue them"
+			passOn := "`" + c.MoveTo(escape.Shell(name)) + "`"
+			if s.Owners.IsParked(c.Name, c.Service) {
+				found[i].Details = append(found[i].Details, line+", stop serving the queue in "+c.Service+", and run "+passOn+".")
+			} else {
+				found[i].Details = []string{line + ". They run once that is deployed, or right away if you run " + passOn + ".", advice}
+			}
+		}
 		if !s.Owners.StillCollides(c) { // a transaction was open during the hand-over
 			found[i].What = "work for the " + noun + " " + name + " is still waiting from before its hand-over"
 			found[i].Details, found[i].Otherwise, found[i].Remedy.Advice = nil, "", "Repeat the hand-over:"

@@ -39,7 +39,7 @@ func (text queuedSQL) read(ctx context.Context, db sqldb.Tables, ids []int64) (m
 	read := func(r scan.Row, row *queuedRow) error {
 		var headers []byte
 		e := &waybill.Event{}
-		err := r.Scan(&row.id, &row.Attempts, &e.ID, &e.UID, (*[]byte)(&e.Payload), &headers)
+		err := r.Scan(&row.id, &row.Attempts, &e.ID, &e.UID, (*[]byte)(&e.Payload), &headers, scan.Time(&e.RecordedAt))
 		e.Headers = scan.Headers(headers)
 		row.Event = e
 		return err

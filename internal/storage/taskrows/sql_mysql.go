@@ -66,7 +66,7 @@ SELECT receiver, min(error), max(event_id) FROM waybill_history FORCE INDEX (PRI
 	lastHistory:  `SELECT 0`,
 
 	queued: queuedSQL(`
-SELECT d.id, attempts, event_id, uid, payload, headers
+SELECT d.id, attempts, event_id, uid, payload, headers, e.recorded_at
   FROM waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = event_id
  WHERE d.id IN (@ids) AND status = 'claimed' AND taken_at IS NULL
    AND (SELECT sum(COALESCE(LENGTH(payload), 0) + COALESCE(LENGTH(headers), 0))

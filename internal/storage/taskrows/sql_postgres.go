@@ -123,7 +123,7 @@ const postgresQueued = `
 WITH queued AS MATERIALIZED (
     SELECT id, attempts, event_id, e.*
       FROM waybill.delivery
-     CROSS JOIN LATERAL (SELECT uid::text, payload, headers FROM waybill.event WHERE id = event_id OFFSET 0) AS e
+     CROSS JOIN LATERAL (SELECT uid::text, payload, headers, recorded_at FROM waybill.event WHERE id = event_id OFFSET 0) AS e
      WHERE id = ANY(@ids::bigint[]) AND status = 'claimed' AND taken_at IS NULL
 )
 SELECT * FROM queued

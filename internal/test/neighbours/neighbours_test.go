@@ -41,11 +41,10 @@ func shareOneDatabase(t *testing.T, db *stores.Database, url string) {
 	w.program, w.bridge = release.Build(t, release.Checkout, "internal/test/neighbours/program"), release.Build(t, release.Checkout, "cmd/bridge")
 	shop, billing := w.newService("shop"), w.newService("billing")
 
-	// Both APIs start before their workers. Tasks from that time would count as enqueued to the shop's queue.
+	// Both APIs start before their workers.
 	shop.order(orders)
 	db.Exec(`UPDATE #event SET service = NULL WHERE name = 'waybill.rabbitmq'`) // as 0.14.0 leaves them
 	billing.order(orders)
-	db.Exec(`DELETE FROM #delivery WHERE receiver <> 'waybill.rabbitmq' AND event_id IN (SELECT id FROM #event WHERE service = 'billing')`)
 	shop.start()
 	w.awaitRuns(shop, "mail", "shop", orders)
 	billing.start()
@@ -97,7 +96,7 @@ func shareOneDatabase(t *testing.T, db *stores.Database, url string) {
 	w.command("hand-over", "--queue", "default", "--to", "billing")
 	w.command("hand-over", "--schedule", "cleanup", "--to", "billing")
 	w.awaitRuns(billing, "mail", "billing", 2*orders)
-	w.awaitRuns(billing, "task", "billing", orders)
+	w.awaitRuns(billing, "task", "billing", 2*orders)
 	poll.Until(t, "the schedule has moved", func() bool { return strings.Contains(billing.worker.Output(), "ran cleanup") })
 
 	for _, s := range []*service{shop, billing, renamed} {
