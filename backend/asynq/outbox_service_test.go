@@ -181,10 +181,9 @@ func TestWaitingTasksRunWithTheGrantsForFiring(t *testing.T) {
 		}
 		config := c.db.Pool.Config()
 		config.ConnConfig.RuntimeParams["role"] = role
-		web := *c.db
-		web.Connect(config)
-		c.programOn(web.Open(waybill.NewRegistry("billing")), "").add("early")
-		api := c.programOn(web.Open(waybill.NewRegistry("billing")), "shop")
+		c.db.Connect(config)
+		c.program("billing", "").add("early")
+		api := c.program("billing", "shop")
 		c.wantRuns()
 		api.add("next")
 		c.wantRuns("shop:early", "shop:next")
