@@ -85,9 +85,11 @@ func (s *step) readSubscribers(known *knownSubscribers) error {
 		return err
 	}
 	var reading subscription.Reading
-	err = s.run(reading.Statements(s.db)...)
+	if err := s.run(reading.Statements(s.db)...); err != nil {
+		return err
+	}
 	known.Subscribers = reading.ResultForFire(s.db, s.db.registry, s.db.logger)
-	return err
+	return s.readSubscribers(known) // a hand-over can have committed between the two statements
 }
 
 // lockSubscribers reads them in the transaction. Only a read with a lock sees the rows that are newer than its snapshot.

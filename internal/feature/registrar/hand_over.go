@@ -160,9 +160,6 @@ func (h *HandOver) Service(ctx context.Context, from, to string, running []strin
 	if !h.Records.Same(from, to) {
 		own := h.Records.First(to)
 		changes = append(changes, declared.Fact{Kind: owners.RenamedKind, Name: own, Service: own, Value: first}.Set(h.DB))
-		for _, fact := range h.Records.RetentionsOf(to) { // its processes record them again, under the first name
-			changes = append(changes, fact.Update(h.DB, owners.Encode(owners.Retention{})))
-		}
 	}
 	var moves []move
 	for _, receiver := range h.Records.Receivers {
