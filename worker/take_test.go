@@ -109,9 +109,9 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 		delay  time.Duration
 		log    string
 	}{
-		{"undeclared receiver", waybill.NewRegistry("shop"), false, 5 * time.Second, "receiver is not declared in this worker"},
-		{"event of a newer version", declare("parcel.sent", 1), false, 5 * time.Second, "event parcel.sent has version 2"},
-		{"renamed event", declare("parcel.shipped", 2), false, 5 * time.Second, "receiver a is not declared for event parcel.sent"},
+		{"undeclared receiver", waybill.NewRegistry("shop"), false, 15 * time.Minute, "receiver is not declared in this worker"},
+		{"event of a newer version", declare("parcel.sent", 1), false, 15 * time.Minute, "event parcel.sent has version 2"},
+		{"renamed event", declare("parcel.shipped", 2), false, 15 * time.Minute, "receiver a is not declared for event parcel.sent"},
 		{"paused receiver", declare("parcel.sent", 2), true, 0, "receiver is paused or row is locked"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 				}
 				b.log.Want(t, 2, c.log)
 				if !c.pause {
-					b.log.Want(t, 1, c.log, "level=WARN", "again_in=5s") // one for each receiver
+					b.log.Want(t, 1, c.log, "level=WARN", "again_in=15m0s") // one for each receiver
 				}
 				b.stop()
 			})

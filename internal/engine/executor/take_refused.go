@@ -44,12 +44,12 @@ func (e *Executor) refused(taken waybill.Taken, took time.Duration) {
 	log := e.log.With("delivery_id", taken.Message.DeliveryID, "receiver", taken.Row.Receiver)
 	switch {
 	case taken.Refusal == waybill.RefusedHere && !e.mayRun(taken.Row.Receiver):
-		delay := e.undeclaredDelay(taken.Row.Receiver)
-		e.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, delay)
+		verdict := e.handBack(taken.Message.DeliveryID, taken.Row.Receiver, errUndeclared, e.undeclaredDelay(taken.Row.Receiver))
+		e.logUnable(log, "receiver is not declared in this worker, row released", taken.Row.Receiver, verdict.delay)
 		if e.reports.Undeclared(taken.Row.Receiver) {
 			heartbeat.Soon(e.store)
 		}
-		e.releaseLater(log, taken.Message, decline(unable, errUndeclared, delay))
+		e.releaseLater(log, taken.Message, verdict)
 	case taken.Refusal == waybill.RefusedHere:
 		log.Debug("receiver is paused or row is locked, row released")
 		e.releaseLater(log, taken.Message, decline(busy, errPaused, 0))
