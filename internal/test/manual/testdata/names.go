@@ -64,6 +64,7 @@ import (
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
+	"github.com/waybill-go/waybill/store/sqltx"
 	"github.com/waybill-go/waybill/waybilltest"
 	"github.com/waybill-go/waybill/waybilltest/asynqtest"
 	"github.com/waybill-go/waybill/web"
@@ -108,5 +109,6 @@ func subscribers(context.Context, OrderPlaced) ([]waybill.Target, error)
 func newMux() *asynq.ServeMux
 func signUp(*testing.T, waybillasynq.Client)
 func saveOrder(context.Context, *postgres.DB, OrderPlaced) error
+func updateBalance(ctx context.Context, db *sqltx.DB, account string) error
 func receivers(*mailer) *waybill.Registry
 func checkOut(*testing.T, store.Store, int)
