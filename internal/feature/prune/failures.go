@@ -8,6 +8,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
@@ -45,8 +46,13 @@ func keepFailures(ctx context.Context, p plug.Prune) (kept []int64, err error) {
 	if len(p.Failed) == 0 || !p.Request.KeepFailures {
 		return nil, nil
 	}
+	onlookers, err := failure.Onlookers(ctx, p.DB, p.Tx.Write)
+	if err != nil {
+		return nil, err
+	}
 	var found []candidate
-	if err := p.Tx.Write(ctx, sqldb.Query(&found, scanCandidate, feature.SQL(p.DB).failedAmong, named.Args{"ids": p.Failed})); err != nil {
+	read := sqldb.Query(&found, scanCandidate, feature.SQL(p.DB).failedAmong, named.Args{"ids": p.Failed}, onlookers)
+	if err := p.Tx.Write(ctx, read); err != nil {
 		return nil, err
 	}
 	for _, c := range found {
@@ -72,9 +78,14 @@ func reopenFailures(ctx context.Context, p plug.Prune) error {
 	if len(events) == 0 {
 		return nil
 	}
+	onlookers, err := failure.Onlookers(ctx, p.DB, p.Tx.Write)
+	if err != nil {
+		return err
+	}
 	var ids []int64
 	sql := feature.SQL(p.DB)
-	if err := p.Tx.Write(ctx, sqldb.Query(&ids, scan.One[int64], sql.undeliveredFor, named.Args{"ids": events})); err != nil || len(ids) == 0 {
+	read := sqldb.Query(&ids, scan.One[int64], sql.undeliveredFor, named.Args{"ids": events}, onlookers)
+	if err := p.Tx.Write(ctx, read); err != nil || len(ids) == 0 {
 		return err
 	}
 	return p.Tx.Write(ctx, sqldb.Exec(sql.reopen, named.Args{"ids": ids}))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/taskrows"
@@ -170,8 +171,12 @@ func (s *skipList) remove(removed idRange) {
 // read returns the first events of a range. It then pauses for as long as that took, to leave the database to the claims.
 func (s *skipList) read(ctx context.Context, r idRange, limit int) ([]candidate, error) {
 	db, began := s.store.Tables().Searching(), time.Now()
+	onlookers, err := failure.Onlookers(ctx, db, db.Read)
+	if err != nil {
+		return nil, err
+	}
 	page, err := sqldb.Find(ctx, db, "look for kept failures", scanCandidate, feature.SQL(db).failedBetween,
-		named.Args{"after": r.After, "until": r.Until, "limit": limit})
+		named.Args{"after": r.After, "until": r.Until, "limit": limit}, onlookers)
 	clock.Sleep(ctx, time.Since(began))
 	return page, err
 }
