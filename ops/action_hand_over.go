@@ -78,9 +78,7 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 	})
 	if err == nil && request.Schedule == "" && !request.Undo && !action.DryRun && clock.Sleep(ctx, firesInFlight) {
 		h.DB = st.Tables().Searching()
-		if err = h.MoveAgain(ctx); err == nil && request.renamesService() {
-			err = h.CatchUp(ctx, request.From, request.To)
-		}
+		err = h.MoveAgain(ctx)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("hand over: %w", err)

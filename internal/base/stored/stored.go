@@ -7,6 +7,7 @@
 //	batch.options           BatchFence among its "ordered"         nothing; it is skipped when the row is read
 //	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
 //	delivery.last_error     StoppedError                           a worker's stop has interrupted its last run
+//	delivery.last_error     begins with aside.ErrWaiting's text    it waits for a release that can run it
 //	delivery.receiver       begins with PlaceholderPrefix          the row is a placeholder for a subscriber
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
 //	delivery.receiver       ends with "@" and a service            see OfService

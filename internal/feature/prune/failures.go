@@ -24,7 +24,7 @@ import (
 type candidate struct {
 	id        int64
 	service   string
-	hasFailed bool // nobody has dealt with it, and it has no retention of its own
+	hasFailed bool // or is unmatched; nobody has dealt with it, and it has no retention of its own
 	changedAt time.Time
 }
 

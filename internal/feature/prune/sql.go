@@ -2,6 +2,7 @@ package prune
 
 import (
 	"github.com/waybill-go/waybill/internal/feature/failure"
+	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 )
 
@@ -31,6 +32,7 @@ type dialect struct {
 	isFailed                             string // a condition that doesn't select that index
 	history                              string // the table h, with the index for an event
 	isHandled, isUndelivered, deliveryOf string // see package failure
+	isUnmatched                          string
 }
 
 func statementsFor(d dialect) *statements {
@@ -38,8 +40,9 @@ func statementsFor(d dialect) *statements {
 	// The groups save looking up the failure events again for each target of an event.
 	candidates := `
 SELECT id, COALESCE(service, ''),
-       keep_seconds IS NULL AND (SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + `
-            GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL,
+       keep_seconds IS NULL AND ((SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + `
+            GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL
+         OR ` + d.isUnmatched + `),
        COALESCE((SELECT max(ended_at) FROM ` + historyOf + `), recorded_at)
   FROM ` + d.prefix + `event AS e WHERE id `
 	undelivered := d.prefix + `event AS f
@@ -55,7 +58,7 @@ SELECT COALESCE(service, ''), COALESCE(keep_seconds, 0), CASE WHEN keep_seconds 
 		oldest: `
 SELECT COALESCE((SELECT max(ended_at) FROM ` + d.prefix + `history WHERE event_id = e.id), recorded_at), COALESCE(keep_seconds, 0)
   FROM (SELECT id, recorded_at, service, keep_seconds FROM ` + d.prefix + `event ORDER BY id LIMIT 1000) AS e
- WHERE service IS NULL
+ WHERE service IS NULL AND NOT ` + d.isUnmatched + `
    AND NOT EXISTS (SELECT 1 FROM ` + d.prefix + `delivery WHERE event_id = e.id)
    AND NOT EXISTS (SELECT 1 FROM ` + d.prefix + `history WHERE event_id = e.id AND outcome = 'failed')`,
 
@@ -80,6 +83,7 @@ var feature = sqldb.NewFeature("prune",
 		failures:  `waybill.history WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome || '' = 'failed' AND retried_at IS NULL`,
 		isHandled: failure.PostgresIsHandled, isUndelivered: failure.PostgresIsUndelivered, deliveryOf: failure.PostgresDeliveryOf,
+		isUnmatched: unmatched.PostgresIsReported,
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (@ids)`,
@@ -87,6 +91,7 @@ var feature = sqldb.NewFeature("prune",
 		failures:  `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
 		isFailed:  `is_failed = 1`,
 		isHandled: failure.MySQLIsHandled, isUndelivered: failure.MySQLIsUndelivered, deliveryOf: failure.MySQLDeliveryOf,
+		isUnmatched: unmatched.MySQLIsReported,
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (SELECT value FROM json_each(@ids))`,
@@ -94,5 +99,6 @@ var feature = sqldb.NewFeature("prune",
 		failures:  `waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome = 'failed' AND retried_at IS NULL`,
 		isHandled: failure.SQLiteIsHandled, isUndelivered: failure.SQLiteIsUndelivered, deliveryOf: failure.SQLiteDeliveryOf,
+		isUnmatched: unmatched.SQLiteIsReported,
 	}),
 )

@@ -191,10 +191,7 @@ func (h *HandOver) Service(ctx context.Context, from, to string, running []strin
 			err = h.move(ctx, move)
 		}
 	}
-	if err != nil {
-		return err
-	}
-	return h.CatchUp(ctx, from, to)
+	return err
 }
 
 // Separate undoes Service. The names that each has recorded stay with it.

@@ -207,11 +207,9 @@ func TestRenamingAServicePicksUpTheEventsOfAnAPIThatWentFirst(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop", w.receiver("mail"))
 		w.open("store").fire(1, 2)
-		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 2)
+		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 0)
 		w.wantRuns("shop/mail:[1 2]")
-		w.db.Exec(`DELETE FROM #history WHERE event_id = 2`) // as if its transaction had still been open
-		w.handOver(ops.HandOverRequest{From: "shop", To: "store"}, 1)
-		w.wantRuns("shop/mail:[2]")
+		w.wantProblems()
 	})
 }
 

@@ -34,6 +34,4 @@ UPDATE waybill_delivery FORCE INDEX (PRIMARY) SET target = '', unique_key_1 = NU
 	retag: `
 UPDATE waybill_delivery AS d FORCE INDEX (PRIMARY) STRAIGHT_JOIN waybill_event AS e ON e.id = d.event_id
    SET e.name = @event, e.service = @service WHERE d.id IN (@ids)`,
-	reopen: `
-UPDATE waybill_subscription SET ended = false, events = '{}', served_at = @now WHERE receiver = @receiver AND ended`,
 }

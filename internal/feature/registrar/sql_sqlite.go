@@ -39,6 +39,4 @@ UPDATE waybill_delivery SET target = '', unique_key_1 = NULL, unique_key_2 = NUL
 	retag: `
 UPDATE waybill_event SET name = @event, service = @service
  WHERE id IN (SELECT event_id FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)))`,
-	reopen: `
-UPDATE waybill_subscription SET ended = false, events = '{}', served_at = @now WHERE receiver = @receiver AND ended`,
 }

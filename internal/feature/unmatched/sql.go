@@ -27,6 +27,7 @@ type statements struct {
 	delete      string // the rows of @receiver for the events @ids
 	makeOld     string // @name, @service
 	ofEvents    string // returns a row for the events @ids
+	isReported  string // is a condition for an event e
 
 	// These are for the unmatched events in table missed: up to @limit of them, and those with the @ids.
 	found, markFound, deleteFound string
@@ -46,7 +47,14 @@ type dialect struct {
 	ownKey, digestColumn, digest string
 }
 
-var feature = sqldb.NewFeature("unmatched events", statementsFor(postgres), statementsFor(mysql), statementsFor(sqlite))
+var (
+	inPostgres, inMySQL, inSQLite = statementsFor(postgres), statementsFor(mysql), statementsFor(sqlite)
+
+	feature = sqldb.NewFeature("unmatched events", inPostgres, inMySQL, inSQLite)
+
+	// These conditions hold for an event e while the status reports it.
+	PostgresIsReported, MySQLIsReported, SQLiteIsReported = inPostgres.isReported, inMySQL.isReported, inSQLite.isReported
+)
 
 const groupColumns = `receiver, cause, name, service, given_hash`
 
@@ -73,6 +81,7 @@ func statementsFor(d dialect) *statements {
        ELSE true END`
 	}
 	isOpenForNames := isOpen(d.inNames)
+	isReported := `given_hash = 0 AND ` + isOpen(`m.receiver IN (receiver, substr(receiver, 14))`)
 	found := ` FROM ` + d.prefix + `missed WHERE receiver = '' AND kind = 'unmatched'`
 	const canRun = `payload IS NOT NULL AND suppressed IS NULL`
 
@@ -110,9 +119,10 @@ SELECT id, @receiver` + d.text + `, 'removed', name, COALESCE(service, ''), reco
 		delete:  d.deleteFrom + d.byEvent + ` WHERE event_id ` + d.inIDs + ` AND receiver = @receiver` + d.text,
 		makeOld: d.insert + d.prefix + `old_name (name, service) VALUES (@name` + d.text + `, @service` + d.text + `)` + d.ifMissing,
 		ofEvents: `
-SELECT event_id, receiver, name, service, given_hash = 0 AND ` + isOpen(`m.receiver IN (receiver, substr(receiver, 14))`) + `,
+SELECT event_id, receiver, name, service, ` + isReported + `,
        (SELECT keep_seconds FROM ` + d.prefix + `event WHERE id = m.event_id) IS NOT NULL
   FROM ` + d.byEvent + ` WHERE event_id ` + d.inIDs,
+		isReported: `((SELECT 1 FROM ` + d.byEvent + ` WHERE event_id = e.id AND ` + isReported + ` LIMIT 1) IS NOT NULL)`,
 
 		found: `SELECT event_id` + found + limit,
 		markFound: d.insert + d.prefix + `unmatched (event_id, name, service, recorded_at, given_to)
