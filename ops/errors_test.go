@@ -146,7 +146,9 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 				{ops.PauseKey, "crm", text, time.Hour, action},
 				{ops.SetLimit, ops.LimitRequest{Receiver: "crm", Target: text, LimitValues: ops.LimitValues{Rate: new(1.0)}}, action},
 				{ops.PauseSchedule, text, time.Hour, action},
-				{ops.Dismiss, "missed", text, action},
+				{ops.Dismiss, "removed", text, action},
+				{ops.DismissUnmatched, text, true, action},
+				{ops.Remove, text, action},
 				{ops.Unsubscribe, text, action},
 			}
 			for _, filter := range []store.Filter{{Receiver: text}, {Target: text}, {Event: text}, {Error: text}, {TaskType: text}} {

@@ -14,10 +14,10 @@ func TestButtonsOfMissedEvents(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.work()
 		time.Sleep(10 * time.Second)
-		miss := func() answer { // as 0.14.0 reports an event from a program without mail.receipt
+		miss := func() answer { // as the migration records an event that mail.receipt has missed
 			const lose = `DELETE FROM waybill_delivery WHERE receiver = 'mail.receipt';
-				INSERT INTO waybill_missed (receiver, kind, event_id, event, recorded_at, confirmed)
-				SELECT 'mail.receipt', 'missed', id, name, recorded_at, true FROM waybill_event ORDER BY id DESC LIMIT 1`
+				INSERT INTO waybill_unmatched (receiver, cause, event_id, name, service, recorded_at)
+				SELECT 'mail.receipt', 'missed', id, name, '', recorded_at FROM waybill_event ORDER BY id DESC LIMIT 1`
 			tx, err := b.store.DB().BeginTx(b.t.Context(), nil)
 			if err == nil {
 				_, err = b.store.WithTx(tx).FireAll(b.t.Context(), order)
@@ -33,7 +33,7 @@ func TestButtonsOfMissedEvents(t *testing.T) {
 			b.shows(page, 200, "mail.receipt missed 1 event")
 			return page
 		}
-		b.confirm("oscar", b.link(miss(), "dismiss"), "would stop reporting 1 event of mail.receipt")
+		b.confirm("oscar", b.link(miss(), "dismiss"), "would stop reporting 1 event named "+order.Name)
 		b.shows(b.get("rita", ""), 200, "OK: everything")
 		b.confirm("oscar", b.link(miss(), "replay"), "1 missed delivery to mail.receipt would be created")
 		b.shows(b.get("rita", ""), 200, "OK: everything")

@@ -193,13 +193,17 @@ var writes = map[string]func(s *shop) step{
 		return func(ctx context.Context) error { return errOf(ops.HandOver(ctx, s.store, request, byAnn)) }
 	},
 	"ops.Dismiss": func(s *shop) step {
-		s.miss("mail", "missed")
-		return func(ctx context.Context) error { return errOf(ops.Dismiss(ctx, s.store, "missed", "mail", byAnn)) }
+		s.fireUnmatched()
+		return func(ctx context.Context) error { return errOf(ops.Dismiss(ctx, s.store, "unmatched", "", byAnn)) }
+	},
+	"ops.Remove": func(s *shop) step {
+		s.database.Exec(`INSERT INTO #declaration VALUES ('receiver', 'fax', 'shop', '{"lane":"default"}', ` + s.database.Time(time.Now()) + `)`)
+		return func(ctx context.Context) error { return errOf(ops.Remove(ctx, s.store, "fax", byAnn)) }
 	},
 	"ops.DismissUnmatched": func(s *shop) step {
-		s.miss("", "unmatched")
+		s.fireUnmatched()
 		return func(ctx context.Context) error {
-			return errOf(ops.DismissUnmatched(ctx, s.store, "placed", false, byAnn))
+			return errOf(ops.DismissUnmatched(ctx, s.store, "unheard", false, byAnn))
 		}
 	},
 	"ops.RetryIncoming": func(s *shop) step {
@@ -461,9 +465,9 @@ func (s *shop) runFormer() (name string) {
 	return name
 }
 
-func (s *shop) miss(receiver, kind string) {
-	s.database.Exec(fmt.Sprintf(`INSERT INTO #missed (receiver, kind, event_id, event, recorded_at, confirmed)
-		VALUES ('%s', '%s', %d, 'placed', %s, true)`, receiver, kind, s.undelivered().IDs[0], s.database.Time(time.Now())))
+func (s *shop) fireUnmatched() {
+	s.database.Exec(fmt.Sprintf(`INSERT INTO #unmatched (event_id, name, service, recorded_at, given_to)
+		VALUES (9999, 'unheard', '', %s, '')`, s.database.Time(time.Now())))
 }
 
 func (s *shop) failIncoming() {

@@ -238,7 +238,7 @@ var commandsThatNeedTheTables = []string{
 	"run", "relay", "worker", "ui --listen 127.0.0.1:0", "fire order --payload {}", "status", "status --json", "status --check",
 	"list", "show 1", "errors", "running", "lanes", "processes", "receivers --last-success", "leftovers", "size --live",
 	"batches", "batches cancel 1", "incoming", "incoming retry --yes", "schedules", "schedules run report", "subscriptions",
-	"unsubscribe pending --yes", "limit pending --rate 1/s", "pause default --reason test", "resume mail", "dismiss missed --yes",
+	"unsubscribe pending --yes", "limit pending --rate 1/s", "pause default --reason test", "resume mail", "dismiss unmatched --yes",
 	"retry --receiver pending --yes", "cancel --all --yes", "replay --receiver pending --since 2020-01-01 --yes",
 	"prune --older-than 1h --yes",
 }
