@@ -127,6 +127,7 @@ func TestRowsThatCannotRunHereAreReleased(t *testing.T) {
 					b.store.Pause(t.Context(), store.PauseRequest{Lane: "default", Receiver: "a"})
 				}
 				b.start()
+				time.Sleep(time.Second) // until its heartbeat shows that no other worker is running
 				b.deliver(t.Context(), messages...)
 				synctest.Wait()
 				time.Sleep(100 * time.Millisecond) // the release is batched

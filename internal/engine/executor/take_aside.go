@@ -12,7 +12,6 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/feature/aside"
-	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -42,13 +41,10 @@ func (e *Executor) handBack(id int64, receiver string, reason error, delay time.
 	return decline(unable, fmt.Errorf("%w: %w", aside.ErrWaiting, reason), aside.Delay(id))
 }
 
-// anyDiffers reports whether one of the workers runs a receiver, and may accept events that this one doesn't. That includes
-// this worker itself while it is waiting to own the name.
+// anyDiffers reports whether one of the workers runs a receiver, and may accept events that this one doesn't. It also holds
+// for a name that this worker declares but doesn't own, because the heartbeats lag behind a hand-over.
 func (e *Executor) anyDiffers(workers []store.Process, receiver string) bool {
-	own := ""
-	if e.mayRun(receiver) {
-		own = e.asides.accepts[receiver]
-	} else if e.registry.Receiver(receiver) != nil && !owners.Of(e.store.Tables()).Records().IsOthers(receiver, e.registry.Service()) {
+	if e.registry.Receiver(receiver) != nil && !e.mayRun(receiver) {
 		return true
 	}
 	return slices.ContainsFunc(workers, func(p store.Process) bool {
@@ -59,7 +55,7 @@ func (e *Executor) anyDiffers(workers []store.Process, receiver string) bool {
 			return true
 		}
 		theirs, serves := p.Queue.Accepts[receiver]
-		return serves && theirs != own
+		return serves && theirs != e.asides.accepts[receiver]
 	})
 }
 

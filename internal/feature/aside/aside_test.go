@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
@@ -190,6 +191,7 @@ func paid(account string, n int) any { return Paid{entry{account, n}} }
 func refunded(account string, n int) any { return Refunded{entry{account, n}} }
 
 func TestWorkWaitsInTheDatabaseForTheReleaseThatCanRunIt(t *testing.T) {
+	bubble.Slow(t)
 	for name, c := range map[string]struct {
 		relay, worker release
 		event         func(string, int) any
