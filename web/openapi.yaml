@@ -2253,6 +2253,11 @@ components:
           type: object
           required: [drain, size, stalled, waiting]
           properties:
+              accepts:
+                  description: Accepts has a digest of the events and versions that the worker accepts, for each receiver of its lanes. It is nil for release 0.15.0.
+                  type: object
+                  additionalProperties:
+                      type: string
               built_in_lease:
                   description: BuiltInLease reports that some of the worker's receivers have a lease of 5 minutes because nobody has chosen one.
                   type: boolean
@@ -2326,7 +2331,7 @@ components:
                   items:
                       type: integer
               keep:
-                  description: Keep is the one that a relay's store was opened with, in seconds. Forever is 100 years, and 0 means that it has none.
+                  description: Keep is the one that the process's store was opened with, in seconds. Forever is 100 years, and 0 means that it has none. It is nil for a worker of 0.15.0.
                   type: number
               keyed:
                   description: Keyed are those of Receivers whose deliveries have keys.

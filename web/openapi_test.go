@@ -113,7 +113,7 @@ func TestOpenAPI(t *testing.T) {
 			}
 			form := url.Values{
 				"receiver": {"mail.receipt"}, "reason": {"test"}, "payload": {"1"}, "rate": {"20/s"},
-				"failed": {"true"}, "kind": {"unmatched"},
+				"failed": {"true"}, "kind": {"removed"},
 			}
 			if v.name == "receiver" {
 				form.Set("name", "crm.notify")
