@@ -1,6 +1,7 @@
 package registrar_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -129,6 +130,24 @@ func TestAReceiverThatComesBackIsOfferedItsGapAndIsNotRemovedAgain(t *testing.T)
 		w.wantProblems("If you have deleted fax on purpose, run `bridge --namespace waybill remove fax`")
 		back.run(w.db.Logger)
 		w.wantRuns("shop/fax:[4]")
+	})
+}
+
+func TestTheGapOfAnOrderedReceiverRunsInItsOrder(t *testing.T) {
+	inTown(t, func(w *town) {
+		api := w.open("shop")
+		w.start("shop", w.receiver("mail"), w.receiver("ledger", byCustomer)).stop()
+		w.start("shop", w.receiver("mail"), removing("ledger"))
+		api.fire(1, 2)
+		time.Sleep(time.Minute)
+		api.fire(3, 4)
+		back := w.start("shop", w.receiver("mail"), w.receiver("ledger", byCustomer))
+		w.wantProblems("It is ordered")
+		w.open("shop", w.receiver("ledger", byCustomer)).retryAndReplay("ledger")
+		if got := w.takeRuns()["shop/ledger"]; !slices.Equal(got, numbers(1, 4)) {
+			w.Fatalf("the order is %v", got)
+		}
+		back.stop()
 	})
 }
 

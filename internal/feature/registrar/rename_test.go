@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/relay"
 )
 
@@ -170,6 +171,42 @@ func TestANewNameIsRefusedBesideTheReceiverThatItLacks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARenameToANameThatWasRemovedLosesNothing(t *testing.T) {
+	inTown(t, func(w *town) {
+		plain := waybill.Options{}
+		w.start("shop", w.posting(plain, "mail"))
+		w.open("shop", w.posting(plain, "receipt")).fire(1)
+		_, err := ops.Remove(w.Context(), w.tool, "receipt", ops.Action{})
+		w.must(err)
+		renamed := w.open("shop", w.posting(plain, "receipt", "mail"))
+		renamed.fire(2)
+		renamed.run(w.db.Logger)
+		w.wantRuns("posted:[1 2]")
+	})
+}
+
+func TestTheStatusAdvisesRenameIfThatWasForgotten(t *testing.T) {
+	inTown(t, func(w *town) {
+		api, plain := w.open("shop"), waybill.Options{}
+		w.start("shop", w.posting(plain, "mail")).stop()
+		api.fire(1)
+		replaced := w.start("shop", w.posting(plain, "receipt"))
+		api.fire(2)
+		time.Sleep(time.Minute)
+		w.wantProblems(`If receipt has taken over its job, add Rename("mail", "receipt")`)
+		replaced.stop()
+		renamed := w.start("shop", w.posting(plain, "receipt", "mail"))
+		w.wantRuns("posted:[1 2]")
+		w.wantProblems()
+
+		renamed.stop()
+		renamed.fire(3)
+		w.start("shop", w.posting(plain, "mail"))
+		time.Sleep(3 * time.Minute)
+		w.wantProblems(`If a rollback has left it behind, add Rename("receipt", "mail")`)
+	})
 }
 
 func TestHealthyDeploysAreNotRefused(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/feature/owners"
@@ -31,6 +32,7 @@ const (
 	gapMargin = time.Hour
 	// checkedEvents is the longest gap whose events are read to find out whether the receiver has missed any.
 	checkedEvents = 10_000
+	planningWait  = 10 * time.Second
 )
 
 // Names returns a receiver's name together with its former ones, whose rows are its work too.
@@ -73,17 +75,20 @@ type row struct {
 	dueAt     time.Time
 }
 
-// waiting returns the first pending rows of a name.
-func waiting(ctx context.Context, db sqldb.Tables, name string) (rows []row, err error) {
-	read := func(r scan.Row, w *row) error { return r.Scan(&w.id, &w.event, scan.Time(&w.dueAt)) }
-	for _, receiver := range []string{name, stored.PlaceholderReceiver(name)} {
-		some, err := sqldb.Find(ctx, db.Searching(), "find the waiting work of "+name, read, feature.SQL(db).pending,
-			named.Args{"receiver": receiver, "limit": rowsAtOnce})
-		if rows = append(rows, some...); err != nil {
-			return nil, err
-		}
+// waiting returns the first pending deliveries and placeholders of a name.
+func waiting(ctx context.Context, db sqldb.Tables, name string) ([]row, error) {
+	deliveries, err := pending(ctx, db, name)
+	if err != nil {
+		return nil, err
 	}
-	return rows, nil
+	placeholders, err := pending(ctx, db, stored.PlaceholderReceiver(name))
+	return append(deliveries, placeholders...), err
+}
+
+func pending(ctx context.Context, db sqldb.Tables, receiver string) ([]row, error) {
+	read := func(r scan.Row, w *row) error { return r.Scan(&w.id, &w.event, scan.Time(&w.dueAt)) }
+	return sqldb.Find(ctx, db.Searching(), "find the waiting work of "+receiver, read, feature.SQL(db).pending,
+		named.Args{"receiver": receiver, "limit": rowsAtOnce})
 }
 
 // Sweep cancels the work of a removed receiver, and returns how many rows that had. It stops if the receiver comes back.
@@ -206,4 +211,17 @@ func FindHeldUp(ctx context.Context, db sqldb.Tables, name string) (held HeldUp,
 	}
 	read := func(r scan.Row, h *HeldUp) error { return r.Scan(&h.Batches, &h.Deletions) }
 	return sqldb.FindOne(ctx, db.Searching(), "find what waits for "+name, read, feature.SQL(db).heldUp, named.Args{"ids": events})
+}
+
+// AwaitRetried waits until the receiver's relay has planned the events from before its removal that an operator has
+// retried. Otherwise a replay of the gap would put later events before them.
+func AwaitRetried(ctx context.Context, db sqldb.Tables, name string, last owners.Removal) error {
+	for began := time.Now(); time.Since(began) < planningWait; clock.Sleep(ctx, planningWait/100) {
+		rows, err := pending(ctx, db, stored.PlaceholderReceiver(name))
+		if err != nil || !slices.ContainsFunc(rows, func(w row) bool { return w.event <= last.GapAfter && w.dueAt.Before(began) }) {
+			return err
+		}
+	}
+	return input.Errorf("the relay of the ordered receiver %s hasn't planned the retried events yet, and they have to go first: "+
+		"check that it is running, and try again", name)
 }

@@ -41,7 +41,7 @@ func (s *Subscribers) Mark(rest *waybill.Plan, placeholders []Placeholder, p Pla
 	}
 	receivers := s.audience(event, rest.Service, p.Now)
 	for _, own := range p.Registry.Receivers("") { // they may have found no targets, or not be recorded yet
-		if receives(own, event) && own.RenamedTo() == "" && !s.Records.IsRemoved(own.Key) {
+		if receives(own, event) && own.RenamedTo() == "" && !s.isRemoved(p.Registry, own.Key) {
 			receivers = append(receivers, unmatched.Receiver{Name: own.Key, TakesAll: takesAll(eventsOf(own), event)})
 		}
 	}

@@ -55,8 +55,13 @@ func gaps(s *read.State) (found []Finding) {
 		if last, _, _ := records.Removal(fact.Name); records.HasGap(fact.Name) && s.Renames[fact.Name] == "" {
 			// A replay passes over an event whose delivery has been cancelled.
 			repair := command.All(retryRemoved(fact.Name, last), "bridge replay"+command.ReceiverFlag(fact.Name)+command.SinceFlag(last.GapSince))
+			order := ""
+			if records.Receiver(fact.Name).Ordered {
+				order = "It is ordered, and those events would now run after the ones that it has got since its return."
+			}
 			found = append(found, Finding{
-				Kind: CameBack, Receivers: []string{fact.Name}, Since: last.GapSince,
+				Details: []string{order},
+				Kind:    CameBack, Receivers: []string{fact.Name}, Since: last.GapSince,
 				What: fmt.Sprintf("%s is back after its removal at %s, and hasn't got the events from that gap", fact.Name, s.Clock(last.At)),
 				Remedy: Remedy{
 					Advice: "If it doesn't need them, run `bridge dismiss came_back" + command.ReceiverFlag(fact.Name) + "`. " +

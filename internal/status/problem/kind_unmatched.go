@@ -83,8 +83,10 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 		f.What = fmt.Sprintf("%s matched no receiver since %s", events, since)
 		f.Details = append(f.Details, otherServices(u, o))
 		deploy := "deploy its receiver, then replay the events:"
-		if o.IsNew() {
-			deploy = "deploy its receiver. If that starts before " + s.Clock(o.NewUntil) + ", it gets the events by itself. " +
+		if slices.ContainsFunc(u.Known.Receivers(o.Name, o.Service), u.Known.Records.HasGap) {
+			deploy = "replay the events:"
+		} else if o.IsNew() {
+			deploy = "deploy its receiver. If a new one starts before " + s.Clock(o.NewUntil) + ", it gets the events by itself. " +
 				"After that, you have to replay them:"
 		}
 		f.Remedy = Remedy{

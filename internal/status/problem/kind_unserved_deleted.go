@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/removal"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
@@ -38,12 +39,8 @@ func ifDeleted(s *read.State, f Finding, waiting []*read.Receiver) Finding {
 	if i < 0 {
 		return f
 	}
-	key, line := waiting[i].Key, ""
-	records := unmatchedRows.In(s).Known.Records
-	if _, _, hasActed := records.Removal(key); !hasActed && records.Receiver(key) != nil && !records.Receiver(key).Parked {
-		line = fmt.Sprintf("add Remove(%q) to its program (removed: in a receivers file), or ", key)
-	}
-	f.Otherwise = "If you have deleted " + key + " on purpose, " + line + "run `bridge remove" + command.LastArgument(key) + "`"
+	key := waiting[i].Key
+	f.Otherwise = whatIfDeleted(s, unmatchedRows.In(s).Known, key)
 	var held []string
 	if n := heldUp.In(s)[key].Batches; n > 0 {
 		held = append(held, "at least "+words.Count(n, "batch", "batches")+" can't finish")
@@ -56,4 +53,26 @@ func ifDeleted(s *read.State, f Finding, waiting []*read.Receiver) Finding {
 	}
 	f.Details = append(f.Details, "While "+key+" is missing, "+phrase.List(held)+".")
 	return f
+}
+
+// whatIfDeleted names Rename first if a running receiver may do the same job, because a removal would lose the waiting events.
+func whatIfDeleted(s *read.State, known *subscription.Subscribers, key string) string {
+	records, own := known.Records, known.Records.Receiver(key)
+	if i := slices.IndexFunc(records.Linked(key), s.Declares); i >= 0 {
+		return fmt.Sprintf("%[1]s is another name of %[2]s. If a rollback has left it behind, add Rename(%[1]q, %[2]q) to the program, "+
+			"or with release 0.15.0 run `%[3]s`", key, records.Linked(key)[i], unsubscribe(key))
+	}
+	text := "If you have deleted " + key + " on purpose, "
+	if _, _, hasActed := records.Removal(key); !hasActed && own != nil && !own.Parked {
+		text += fmt.Sprintf("add Remove(%q) to its program (removed: in a receivers file), or ", key)
+	}
+	text += "run `bridge remove" + command.LastArgument(key) + "`"
+	for _, other := range records.Receivers {
+		isShared := func(event string) bool { return slices.Contains(known.EventsOf(other.Name), event) }
+		if own != nil && other.Lane == own.Lane && records.Same(other.Service, own.Service) && records.IsOlder(key, other.Name) &&
+			s.Declares(other.Name) && slices.ContainsFunc(known.EventsOf(key), isShared) {
+			return fmt.Sprintf("If %[2]s has taken over its job, add Rename(%[1]q, %[2]q), which runs only what it has missed. ", key, other.Name) + text
+		}
+	}
+	return text
 }
