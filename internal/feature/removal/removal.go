@@ -103,12 +103,7 @@ func Sweep(ctx context.Context, st store.Store, name string) (cancelled int, err
 			if !records.IsRemoved(one) {
 				continue
 			}
-			removal, _, _ := records.Removal(one)
-			dropped, err := dropTwins(ctx, st.Tables(), one, names)
-			n := 0
-			if err == nil && dropped == 0 {
-				n, err = cancelSome(ctx, st, one, removal.DueBefore)
-			}
+			n, dropped, err := sweepSome(ctx, st, records, one, names)
 			if cancelled, isDone = cancelled+n, isDone && n+dropped == 0; err != nil {
 				return cancelled, fmt.Errorf("cancel the work of the removed receiver %s: %w", one, err)
 			}
@@ -117,6 +112,33 @@ func Sweep(ctx context.Context, st store.Store, name string) (cancelled int, err
 			return cancelled, nil
 		}
 	}
+}
+
+// sweepSome handles the first rows of one of a receiver's names.
+func sweepSome(ctx context.Context, st store.Store, records *owners.Records, name string, names []string) (cancelled, dropped int, err error) {
+	if records.Receiver(name) == nil {
+		cancelled, err = dropUnplanned(ctx, st.Tables(), name)
+	} else {
+		dropped, err = dropTwins(ctx, st.Tables(), name, names)
+	}
+	if removal, _, _ := records.Removal(name); err == nil && cancelled+dropped == 0 {
+		cancelled, err = cancelSome(ctx, st, name, removal.DueBefore)
+	}
+	return cancelled, dropped, err
+}
+
+// dropUnplanned deletes the placeholders of a name that has never run, as after a refused deploy. If they were cancelled, they
+// would also count as cancelled for the receiver that a later Rename gives that name to.
+func dropUnplanned(ctx context.Context, db sqldb.Tables, name string) (int, error) {
+	rows, err := pending(ctx, db, stored.PlaceholderReceiver(name))
+	if err != nil || len(rows) == 0 {
+		return 0, err
+	}
+	ids := make([]int64, len(rows))
+	for i, w := range rows {
+		ids[i] = w.id
+	}
+	return len(ids), db.Write(ctx, sqldb.Exec(feature.SQL(db).drop, named.Args{"ids": ids}))
 }
 
 // dropTwins deletes those of a name's first placeholders whose event has a row under another of the receiver's names, as its
@@ -218,7 +240,7 @@ func FindHeldUp(ctx context.Context, db sqldb.Tables, name string) (held HeldUp,
 func AwaitRetried(ctx context.Context, db sqldb.Tables, name string, last owners.Removal) error {
 	for began := time.Now(); time.Since(began) < planningWait; clock.Sleep(ctx, planningWait/100) {
 		rows, err := pending(ctx, db, stored.PlaceholderReceiver(name))
-		if err != nil || !slices.ContainsFunc(rows, func(w row) bool { return w.event <= last.GapAfter && w.dueAt.Before(began) }) {
+		if err != nil || !slices.ContainsFunc(rows, func(w row) bool { return w.event <= last.GapAfter }) {
 			return err
 		}
 	}
