@@ -2,6 +2,7 @@ package cli
 
 import (
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -44,5 +45,18 @@ func TestDismissUnmatchedRows(t *testing.T) {
 		insert()
 		b.outputHas("dismiss unmatched --event-name page.viewed", "dismissed: 0")
 		b.outputHas("dismiss unmatched", "dismissed: 2")
+	})
+}
+
+func TestAFileRemovesItsLastReceiver(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setup(t, "receivers:\n- {key: mail, event: order.placed, exec: ['true']}\n")
+		b.succeeds("relay", "--once", "--all-lanes")
+		b.succeeds("fire", "order.placed", "--payload", "{}")
+		time.Sleep(time.Minute)
+		b.file("receivers.yaml", "service: shop\nremoved: [mail]\nallow_unmatched: ['order.*']\n")
+		b.succeeds("relay", "--once", "--all-lanes")
+		b.outputHas("status", "mail was removed", "before it had run 1 event")
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/removal"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -30,11 +31,16 @@ func Remove(ctx context.Context, st store.Store, receiver string, action Action)
 	if err != nil {
 		return 0, err
 	}
-	records, err := owners.Read(ctx, st.Tables())
+	known, err := subscription.Read(ctx, st.Tables())
 	if err != nil {
 		return 0, err
 	}
+	records := known.Records
 	for _, name := range removal.Names(records, receiver) {
+		if name != receiver && known.EventsOf(name) != nil {
+			return 0, input.Errorf("it is another name of %[1]s, which would be removed too: to keep that one, add Rename(%[2]q, %[1]q) "+
+				"to its program; to remove both, first run `bridge unsubscribe %[1]s`", name, receiver)
+		}
 		if now.Declares(name) {
 			return 0, input.Errorf("a running process declares %s: deploy its program without it first", name)
 		}

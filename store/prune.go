@@ -25,6 +25,9 @@ type PruneRequest struct {
 	// That doesn't apply to events with their own retention, or to those of the Declared services.
 	KeepFailures bool
 	Declared     []string
+	// Chosen says that an operator has given these times. Otherwise KeepFailures also keeps the events of a new name that are
+	// waiting for their first receiver.
+	Chosen bool
 
 	After int64 // only events with larger ids
 	Limit int   // how many events to look at; defaults to 1000, and a store may look at fewer

@@ -120,7 +120,7 @@ func (b *testBundle) quoteEverywhere() http.Handler {
 var walkedForms = strings.Fields(`
 	- payload=true q=status:failed q=error:refused q=acme name=retrying name=unplanned name=blocked name=deferred
 	receiver=blocked receiver=deferred receiver=unplanned receiver=targets receiver=blocked&target=acme
-	receiver=blocked&rate=1/s kind=missed&receiver=missed schedule=report schedule=former schedule=scan id=1 batch=1`)
+	receiver=blocked&rate=1/s kind=removed&receiver=missed schedule=report schedule=former schedule=scan id=1 batch=1`)
 
 // walk sends each form to each route of the router, and returns the routes that have shown each marker.
 func (b *testBundle) walk(user User) map[string][]string {

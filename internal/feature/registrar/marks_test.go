@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -277,6 +278,36 @@ func TestThePruneTreatsUnmatchedEventsLikeFailures(t *testing.T) {
 	})
 }
 
+func TestANewNameOutlastsItsServicesShortRetention(t *testing.T) {
+	inTown(t, func(w *town) {
+		before := w.start("shop", old)
+		time.Sleep(2 * time.Minute)
+		before.stop()
+		w.must(prune.Change(w.Context(), w.tool, "shop", time.Hour))
+		before.fire(1)
+		time.Sleep(2 * time.Hour)
+		w.prune()
+		w.start("shop", old, w.receiver("mail"))
+		w.wantRuns("shop/mail:[1]")
+	})
+}
+
+func TestACancelReachesAnEventThatWaitsForItsFirstReceiver(t *testing.T) {
+	inTown(t, func(w *town) {
+		ids, err := w.open("shop").FireAll(w.Context(), placed{"acme", 1}, placed{"acme", 2}, placed{"acme", 3})
+		w.must(err)
+		for _, filter := range []store.Filter{{Events: ids[:1]}, {Events: ids[1:2], Receiver: "mail"}} {
+			for _, action := range []ops.Action{{DryRun: true}, {}} {
+				if cancelled, _, err := ops.Cancel(w.Context(), w.tool, filter, action); cancelled != 1 || err != nil {
+					w.Fatalf("cancelled %d: %v", cancelled, err)
+				}
+			}
+		}
+		w.start("shop", w.receiver("mail"), w.receiver("sms"))
+		w.wantRuns("shop/mail:[3] shop/sms:[2 3]")
+	})
+}
+
 func TestDeletingItsEventsDoesNotMakeANameNewAgain(t *testing.T) {
 	inTown(t, func(w *town) {
 		api := w.open("shop", func(reg *waybill.Registry) { reg.SetRetention("order.placed", 0, waybill.WhenSettled) })
@@ -304,7 +335,7 @@ func TestUnmatchedEventsNameTheServiceThatWouldReceiveThem(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop-worker", w.receiver("mail"))
 		w.open("shop").fire(1, 2)
-		w.wantProblems("bridge hand-over --from shop-worker --to shop")
+		w.wantProblems("`bridge --namespace waybill hand-over --from shop-worker --to shop`")
 		w.handOver(ops.HandOverRequest{From: "shop-worker", To: "shop"}, 0)
 		w.wantRuns("shop-worker/mail:[1 2]")
 		w.wantProblems()

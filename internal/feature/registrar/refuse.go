@@ -61,7 +61,7 @@ func (c *comparison) checkReplaced(known *subscription.Subscribers, receiver *wa
 	}
 	return Refusal{fmt.Errorf("the new receiver %[1]s would get the same %[3]s events as %[2]s, which a running process declares "+
 		"in the lane %[4]s, and this program doesn't: if %[1]s takes over that job, add Rename(%[2]q, %[1]q), or renamed_from in a "+
-		"receivers file; if both should get each event, add Remove(%[2]q) to delete the other one, or give %[1]s a lane of its own",
+		"receivers file; if it has a different job, give it a lane of its own, or add Remove(%[2]q) if you have deleted that one",
 		receiver.Key, running, event, receiver.Lane)}
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/removal"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -65,6 +67,23 @@ func TestRemoveReportsTheWorkThatWasDueBefore(t *testing.T) {
 		back.retryAndReplay("fax")
 		w.wantRuns("shop/fax:[1 2]")
 		w.wantProblems()
+	})
+}
+
+func TestASecondProcessDoesNotOverwriteARemoval(t *testing.T) {
+	inTown(t, func(w *town) {
+		before := w.start("shop", w.receiver("fax", waybill.Options{Delay: 72 * time.Hour}))
+		before.stop()
+		before.fire(1)
+		records, err := owners.Read(w.Context(), w.tool.Tables())
+		w.must(err)
+		for range 2 {
+			w.must(removal.Begin(w.Context(), w.tool, records, "fax", time.Time{}))
+			_, err = removal.Sweep(w.Context(), w.tool, "fax")
+			w.must(err)
+		}
+		before.run(w.db.Logger)
+		w.wantProblems("came_back")
 	})
 }
 

@@ -203,9 +203,13 @@ func TestTheStatusAdvisesRenameIfThatWasForgotten(t *testing.T) {
 
 		renamed.stop()
 		renamed.fire(3)
-		w.start("shop", w.posting(plain, "mail"))
+		rolledBack := w.start("shop", w.posting(plain, "mail"))
 		time.Sleep(3 * time.Minute)
 		w.wantProblems(`If a rollback has left it behind, add Rename("receipt", "mail")`)
+		rolledBack.stop()
+		if _, err := ops.Remove(w.Context(), w.tool, "receipt", ops.Action{}); err == nil || !strings.Contains(err.Error(), "another name of mail") {
+			w.Fatalf("the removal of the other name: %v", err)
+		}
 	})
 }
 
@@ -213,6 +217,9 @@ func TestHealthyDeploysAreNotRefused(t *testing.T) {
 	inTown(t, func(w *town) {
 		api, first := w.open("shop"), w.start("shop", w.receiver("mail"))
 		w.start("shop", w.receiver("mail"), w.receiver("added")).stop()
+		w.start("shop", func(reg *waybill.Registry) {
+			reg.Add(waybill.Receiver{Key: "log", Event: "*", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		})
 		w.start("shop", w.receiver("apart", inLane("apart")))
 		w.start("billing", w.receiver("invoice", inLane("billing")))
 		second := w.start("shop", w.receiver("sms"), removing("mail"), removing("added"))

@@ -59,8 +59,12 @@ func Begin(ctx context.Context, st store.Store, records *owners.Records, name st
 		}
 		removal.HadWork = removal.HadWork || len(rows) > 0
 		if own := records.Receiver(name); own == nil || records.Same(own.Service, recorded.Service) {
-			fact := declared.Fact{Kind: owners.RemovedKind, Name: name, Service: recorded.Service, Value: owners.Encode(removal)}
-			changes = append(changes, subscription.Ending(db, name), fact.Set(db))
+			// If several processes remove it at once, the first one counts, because only that one has seen all of its work.
+			record := declared.Fact{Kind: owners.RemovedKind, Name: name, Service: recorded.Service, Value: owners.Encode(removal)}.Add(db)
+			if _, earlier, found := records.Removal(name); found {
+				record = earlier.Update(db, owners.Encode(removal))
+			}
+			changes = append(changes, subscription.Ending(db, name), record)
 			if own != nil {
 				changes = append(changes, own.Update(db, owners.Encode(owners.Declaration{})))
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -17,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
 )
 
 // This file tells package unmatched who receives an event: in Fire, which marks it if nobody does, and in the relays, which
@@ -107,39 +109,65 @@ func (s *Subscribers) receiver(name, event, service string, now time.Time) (r un
 }
 
 // MarksPlug makes relays give marked events to their first receivers.
-var MarksPlug = plug.Feature{StoreService: func(relay plug.Relay) plug.Service {
-	db := relay.Store.Tables()
-	once := func(ctx context.Context) {
-		if err := serveMarks(ctx, db); err != nil && ctx.Err() == nil {
-			relay.Log.Warn("could not pass on the events that had no receiver", "error", err)
+var MarksPlug = plug.Feature{
+	Poll: func(p *plug.Poll) {
+		newest := plug.Finding[newestEvent](p)
+		p.Probes = append(p.Probes, sqldb.Probe{Text: feature.SQL(p.DB).newestEvent, Set: func(id int64) { newest.id = id }})
+	},
+	StoreService: func(relay plug.Relay) plug.Service {
+		f := &markFollower{db: relay.Store.Tables(), changed: clock.NewSignal()}
+		once := func(ctx context.Context) {
+			if _, err := serveMarks(ctx, f.db); err != nil && ctx.Err() == nil {
+				relay.Log.Warn("could not pass on the events that had no receiver", "error", err)
+			}
 		}
-	}
-	run := func(ctx context.Context, report func(error)) { followMarks(ctx, db, report) }
-	return plug.Service{Run: relay.Housekeeping("passing on events that had no receiver", run), CreateDue: once}
-}}
+		return plug.Service{Run: relay.Housekeeping("passing on events that had no receiver", f.run), Notice: f.notice, CreateDue: once}
+	},
+}
 
-// followMarks serves the marks whenever the records change. A transaction that was open at that time can still commit a mark, so it
-// goes on at growing intervals.
-func followMarks(ctx context.Context, db sqldb.Tables, report func(error)) {
-	changed := clock.NewSignal()
-	defer owners.Of(db).Watch(changed)()
-	intervals := waybill.Backoff{Base: time.Second, Max: time.Minute}
-	for round, revision := 1, int64(0); ctx.Err() == nil; round++ {
-		if current := owners.Of(db).Records().Revision; current != revision {
-			round, revision = 1, current
-		}
-		report(serveMarks(ctx, db))
-		changed.Wait(ctx, intervals.Step(round))
+// newestEvent is what a poll has found.
+type newestEvent struct{ id int64 }
+
+// markFollower serves the marks whenever the records change. A transaction that was open at that time can still commit a
+// mark, so it goes on at growing intervals.
+type markFollower struct {
+	db      sqldb.Tables
+	changed clock.Signal
+	first   atomic.Pointer[newestEvent]
+	isBusy  atomic.Bool // events have been fired since the start
+}
+
+func (f *markFollower) notice(_ store.Lane, work store.Work) {
+	newest := plug.Found[newestEvent](work)
+	if !f.first.CompareAndSwap(nil, &newest) && *f.first.Load() != newest && !f.isBusy.Swap(true) {
+		f.changed.Send()
 	}
 }
 
-func serveMarks(ctx context.Context, db sqldb.Tables) error {
+func (f *markFollower) run(ctx context.Context, report func(error)) {
+	defer owners.Of(f.db).Watch(f.changed)()
+	intervals := waybill.Backoff{Base: time.Second, Max: time.Minute}
+	for round, revision := 1, int64(0); ctx.Err() == nil; round++ {
+		if current := owners.Of(f.db).Records().Revision; current != revision {
+			round, revision = 1, current
+		}
+		hasMarks, err := serveMarks(ctx, f.db)
+		report(err)
+		wait := intervals.Step(round)
+		if err == nil && !hasMarks && !f.isBusy.Load() { // an idle process should leave the database alone
+			wait = 2 * intervals.Max
+		}
+		f.changed.Wait(ctx, wait)
+	}
+}
+
+func serveMarks(ctx context.Context, db sqldb.Tables) (hasMarks bool, err error) {
 	earlier := unmatched.In(db).TakeOver(ctx)
 	groups, known, err := giveMarked(ctx, db)
 	if err = errors.Join(earlier, err); known == nil {
-		return err
+		return false, err
 	}
-	return errors.Join(err, unmatched.In(db).Tidy(ctx, groups, known.Records))
+	return true, errors.Join(err, unmatched.In(db).Tidy(ctx, groups, known.Records))
 }
 
 // giveMarked returns what it has read. known is nil if there is nothing to give.

@@ -96,7 +96,9 @@ func (s *Subscribers) Replaced(reg *waybill.Registry, receiver *waybill.Receiver
 			continue
 		}
 		for _, event := range s.EventsOf(other.Name) {
-			overlaps := func(own string) bool { return stored.Subscribable(own) && stored.Overlap(own, event) }
+			overlaps := func(own string) bool { // an audit log for "*" doesn't do any other receiver's job
+				return stored.Subscribable(own) && stored.Overlap(own, event) && (own == "*") == (event == "*")
+			}
 			if slices.ContainsFunc(eventsOf(receiver), overlaps) && isMeant(other.Name) {
 				return other.Name, event
 			}

@@ -33,11 +33,14 @@ func readRows(ctx context.Context, p plug.Prune, events []int64) (rows []row, er
 	return rows, err
 }
 
-// keep only lets a mark hold up an event's Delete while the name is new.
+// keep only lets a mark hold up a declared retention while the name is new.
 func keep(ctx context.Context, p plug.Prune) (kept []int64, err error) {
 	rows, err := readRows(ctx, p, slices.Concat(p.Events, p.Emptied))
 	var groups []Group
-	if err == nil && slices.ContainsFunc(rows, func(m row) bool { return m.hasOwnKeep }) {
+	mayWait := func(m row) bool {
+		return m.receiver == "" && (m.hasOwnKeep || (p.Request.KeepFailures && !p.Request.Chosen))
+	}
+	if err == nil && slices.ContainsFunc(rows, mayWait) {
 		err = p.Tx.Write(ctx, In(p.DB).Statement(&groups))
 	}
 	isNew := map[[2]string]bool{}
@@ -47,7 +50,7 @@ func keep(ctx context.Context, p plug.Prune) (kept []int64, err error) {
 		}
 	}
 	for _, m := range rows {
-		isAwaited := m.hasOwnKeep && m.receiver == "" && isNew[[2]string{m.name, m.service}]
+		isAwaited := mayWait(m) && isNew[[2]string{m.name, m.service}]
 		isKeptLikeFailure := slices.Contains(p.Emptied, m.event) || (!m.hasOwnKeep && p.Request.KeepsFailuresOf(m.service))
 		if isAwaited || (m.isOpen && isKeptLikeFailure) {
 			kept = append(kept, m.event)

@@ -61,7 +61,7 @@ func (t Table) Dismiss(ctx context.Context, g Group, names []string, after int64
 	}
 	writes := []sqldb.Statement{t.delete(g.Receiver, events)}
 	if g.Cause == NoReceiver {
-		writes = append(writes, t.makeOld(g.Name, g.Service))
+		writes = append(writes, t.makeOld(g.Name, g.Service), sqldb.Exec(t.sql.deleteFound, named.Args{"ids": events}))
 	}
 	if err := t.db.Write(ctx, writes...); err != nil {
 		return nil, fmt.Errorf("dismiss %d events named %s: %w", len(events), g.Name, err)

@@ -1,8 +1,8 @@
 package unmatched
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -47,10 +47,7 @@ func scanGroup(r scan.Row, g *Group) error {
 	if !g.givenAt.IsZero() {
 		g.openUntil = g.givenAt.Add(openFor)
 	}
-	if err == nil && givenTo != "" {
-		err = json.Unmarshal([]byte(givenTo), &g.GivenTo)
-	}
-	return err
+	return cmp.Or(err, g.GivenTo.read(givenTo))
 }
 
 func (g Group) args(after int64, limit int) named.Args {

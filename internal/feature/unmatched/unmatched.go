@@ -9,7 +9,7 @@
 //
 // The table also lists the events that one receiver has missed, which the status reports in the same way.
 //
-// This file has the rules, and give.go applies them. report.go is for operators, and prune.go for the prune.
+// This file has the rules, and give.go applies them. report.go and cancel.go are for operators, and prune.go for the prune.
 package unmatched
 
 import (
@@ -58,6 +58,14 @@ func (n Names) Text() string {
 	}
 	text, _ := json.Marshal(n) // cannot fail on strings
 	return string(text)
+}
+
+// read is the inverse of Text.
+func (n *Names) read(text string) error {
+	if text == "" {
+		return nil
+	}
+	return json.Unmarshal([]byte(text), n)
 }
 
 // Hash returns the column given_hash. It leaves room for adding 1.

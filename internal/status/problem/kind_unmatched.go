@@ -81,7 +81,6 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 	switch o.Cause {
 	case unmatched.NoReceiver:
 		f.What = fmt.Sprintf("%s matched no receiver since %s", events, since)
-		f.Details = append(f.Details, otherServices(u, o))
 		deploy := "deploy its receiver, then replay the events:"
 		if slices.ContainsFunc(u.Known.Receivers(o.Name, o.Service), u.Known.Records.HasGap) {
 			deploy = "replay the events:"
@@ -90,7 +89,7 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 				"After that, you have to replay them:"
 		}
 		f.Remedy = Remedy{
-			Advice: "If the name is wrong, fire the events again with the right one and run `" + dismiss + "`. " +
+			Advice: otherServices(u, o) + "If the name is wrong, fire the events again with the right one and run `" + dismiss + "`. " +
 				"If this event doesn't need a receiver, add --always to that command, or declare it with AllowUnmatched. Otherwise, " + deploy,
 			Command: "bridge replay --all-receivers" + ofName,
 		}
@@ -120,7 +119,7 @@ func otherServices(u read.Unreceived, o unmatched.Open) string {
 		if r := u.Known.Records.Receiver(name); r != nil && o.Service != "" && !u.Known.Records.Same(r.Service, o.Service) &&
 			!u.Known.Subscribes(name, o.Name) && !slices.Contains(r.Names, "*") {
 			return fmt.Sprintf("The service %[1]s has fired them, but %[2]s belongs to the service %[3]s. If those are meant to be one "+
-				"service, join them with bridge hand-over --from %[3]s --to %[1]s. Otherwise %[2]s needs Subscribe to get them.",
+				"service, join them with `bridge hand-over --from %[3]s --to %[1]s`. Otherwise %[2]s needs Subscribe to get them. ",
 				o.Service, name, r.Service)
 		}
 	}

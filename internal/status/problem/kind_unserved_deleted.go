@@ -71,7 +71,8 @@ func whatIfDeleted(s *read.State, known *subscription.Subscribers, key string) s
 		isShared := func(event string) bool { return slices.Contains(known.EventsOf(other.Name), event) }
 		if own != nil && other.Lane == own.Lane && records.Same(other.Service, own.Service) && records.IsOlder(key, other.Name) &&
 			s.Declares(other.Name) && slices.ContainsFunc(known.EventsOf(key), isShared) {
-			return fmt.Sprintf("If %[2]s has taken over its job, add Rename(%[1]q, %[2]q), which runs only what it has missed. ", key, other.Name) + text
+			return fmt.Sprintf("If %[2]s has taken over its job, add Rename(%[1]q, %[2]q), which runs only what it has missed. ",
+				key, other.Name) + text
 		}
 	}
 	return text
