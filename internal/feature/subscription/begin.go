@@ -13,11 +13,12 @@ import (
 
 // Begin writes the subscription of a receiver that has been waiting for its name, if it is declared with one. Call it in the
 // transaction of the hand-over. The receiver's relay would only subscribe when it notices, and miss the events until then.
-func Begin(ctx context.Context, db sqldb.Tables, name string, d owners.Declaration) error {
+func Begin(ctx context.Context, tables sqldb.Tables, name string, d owners.Declaration) error {
 	if !d.Subscribes {
 		return nil
 	}
-	now, err := db.(Store).Now(ctx)
+	db := tables.(Store)
+	now, err := db.Now(ctx)
 	if err != nil {
 		return err
 	}
