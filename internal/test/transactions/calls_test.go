@@ -197,8 +197,10 @@ var writes = map[string]func(s *shop) step{
 		return func(ctx context.Context) error { return errOf(ops.Dismiss(ctx, s.store, "unmatched", "", byAnn)) }
 	},
 	"ops.Remove": func(s *shop) step {
-		s.database.Exec(`INSERT INTO #declaration VALUES ('receiver', 'fax', 'shop', '{"lane":"default"}', ` + s.database.Time(time.Now()) + `)`)
-		return func(ctx context.Context) error { return errOf(ops.Remove(ctx, s.store, "fax", byAnn)) }
+		name := s.unique()
+		s.database.Exec(fmt.Sprintf(`INSERT INTO #declaration VALUES ('receiver', '%s', 'shop', '{"lane":"default"}', %s)`,
+			name, s.database.Time(time.Now())))
+		return func(ctx context.Context) error { return errOf(ops.Remove(ctx, s.store, name, byAnn)) }
 	},
 	"ops.DismissUnmatched": func(s *shop) step {
 		s.fireUnmatched()
@@ -466,8 +468,9 @@ func (s *shop) runFormer() (name string) {
 }
 
 func (s *shop) fireUnmatched() {
+	s.sequence++
 	s.database.Exec(fmt.Sprintf(`INSERT INTO #unmatched (event_id, name, service, recorded_at, given_to)
-		VALUES (9999, 'unheard', '', %s, '')`, s.database.Time(time.Now())))
+		VALUES (%d, 'unheard', '', %s, '')`, 9999+s.sequence, s.database.Time(time.Now())))
 }
 
 func (s *shop) failIncoming() {
