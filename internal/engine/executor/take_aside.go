@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/feature/aside"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -34,7 +35,9 @@ func acceptsOf(reg *waybill.Registry, lanes []string) map[string]string {
 // handBack returns the outcome for a delivery that this release can't run. It has the delay if another worker may run it.
 func (e *Executor) handBack(id int64, receiver string, reason error, delay time.Duration) outcome {
 	peers := e.runningPeers("worker")
-	if len(peers) == 0 || e.anyDiffers(peers, receiver) { // without its own row, the worker knows nothing
+	// Another service's receiver says nothing about releases, and that service's workers may not wake its deliveries.
+	isOthers := owners.Of(e.store.Tables()).Records().IsOthers(receiver, e.registry.Service())
+	if isOthers || len(peers) == 0 || e.anyDiffers(peers, receiver) { // without its own row, the worker knows nothing
 		return decline(unable, reason, delay)
 	}
 	e.asides.putAt.Store(receiver, time.Now())

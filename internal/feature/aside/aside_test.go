@@ -1,6 +1,7 @@
 package aside_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -42,6 +43,7 @@ type release struct {
 	version       int
 	refunds       bool
 	withoutLedger bool
+	service       string // "shop" by default
 }
 
 var (
@@ -70,7 +72,7 @@ func onEachStore(t *testing.T, options waybill.Options, test func(*testBundle)) 
 }
 
 func (b *testBundle) open(r release) store.Store {
-	reg := waybill.NewRegistry("shop")
+	reg := waybill.NewRegistry(cmp.Or(r.service, "shop"))
 	paid := waybill.EventOptions{Version: r.version}
 	if r.version > 1 {
 		paid.Upgrade = func(payload json.RawMessage, _ int) (json.RawMessage, error) { return payload, nil }
@@ -287,6 +289,24 @@ func TestWorkReturnsWhenAWorkerReappears(t *testing.T) {
 			ID: "other", Kind: "worker", Lanes: []string{"default"}, Receivers: []string{"ledger"}, StartedAt: time.Now(),
 		}))
 		time.Sleep(10 * time.Second)
+		if b.messages.Load() == before {
+			b.Error("the delivery wasn't sent again")
+		}
+	})
+}
+
+func TestAWorkerPutsNoWorkOfAnotherServiceAside(t *testing.T) {
+	onEachStore(t, waybill.Options{}, func(b *testBundle) {
+		shop := b.open(older)
+		b.startRelay(shop)
+		time.Sleep(10 * time.Second)
+		b.startWorker(b.open(release{withoutLedger: true, service: "billing"}))
+		time.Sleep(10 * time.Second)
+		b.fire(shop, paid("a", 1))
+		time.Sleep(20 * time.Second)
+
+		before := b.messages.Load()
+		time.Sleep(2 * time.Minute)
 		if b.messages.Load() == before {
 			b.Error("the delivery wasn't sent again")
 		}
