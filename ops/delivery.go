@@ -156,7 +156,9 @@ func FindOwed(ctx context.Context, st store.Store, filter store.Filter) (all []O
 			return nil, err
 		}
 		example, err := Delivery(ctx, st, found[0].ID, false)
-		if err != nil {
+		if _, isGone := errors.AsType[*NotFoundError](err); isGone { // a relay has just replaced this placeholder
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		all = append(all, Owed{

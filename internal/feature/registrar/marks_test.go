@@ -296,9 +296,13 @@ func TestACancelReachesAnEventThatWaitsForItsFirstReceiver(t *testing.T) {
 	inTown(t, func(w *town) {
 		ids, err := w.open("shop").FireAll(w.Context(), placed{"acme", 1}, placed{"acme", 2}, placed{"acme", 3})
 		w.must(err)
+		if cancelled, _, err := ops.Cancel(w.Context(), w.tool, store.Filter{Events: ids, Receiver: "mial"}, ops.Action{}); cancelled != 0 || err == nil {
+			w.Fatalf("cancelled %d for a mistyped receiver: %v", cancelled, err)
+		}
+		program := w.open("shop", w.receiver("mail"))
 		for _, filter := range []store.Filter{{Events: ids[:1]}, {Events: ids[1:2], Receiver: "mail"}} {
 			for _, action := range []ops.Action{{DryRun: true}, {}} {
-				if cancelled, _, err := ops.Cancel(w.Context(), w.tool, filter, action); cancelled != 1 || err != nil {
+				if cancelled, _, err := ops.Cancel(w.Context(), program.Store, filter, action); cancelled != 1 || err != nil {
 					w.Fatalf("cancelled %d: %v", cancelled, err)
 				}
 			}

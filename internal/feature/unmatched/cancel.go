@@ -11,18 +11,10 @@ import (
 )
 
 // Cancel keeps marked events from reaching one receiver, or any if that is empty. It returns how many of them had reached
-// nobody so far. With dryRun, it only counts.
-func (t Table) Cancel(ctx context.Context, events []int64, receiver string, dryRun bool) (cancelled int, err error) {
-	type mark struct {
-		event   int64
-		givenTo Names
-	}
-	read := func(r scan.Row, m *mark) error {
-		var givenTo string
-		return cmp.Or(r.Scan(&m.event, &givenTo), m.givenTo.read(givenTo))
-	}
+// nobody so far.
+func (t Table) Cancel(ctx context.Context, events []int64, receiver string) (cancelled int, err error) {
 	for some := range slices.Chunk(events, rowsAtOnce) {
-		marks, err := sqldb.Find(ctx, t.db, "find the events that wait for a first receiver", read, t.sql.marksOf, named.Args{"ids": some})
+		marks, err := t.marksOf(ctx, some)
 		var writes []sqldb.Statement
 		for _, m := range marks {
 			if len(m.givenTo) == 0 {
@@ -37,7 +29,7 @@ func (t Table) Cancel(ctx context.Context, events []int64, receiver string, dryR
 			}
 			writes = append(writes, write)
 		}
-		if writes != nil && !dryRun {
+		if writes != nil {
 			err = t.db.Write(ctx, writes...)
 		}
 		if err != nil {
@@ -45,4 +37,27 @@ func (t Table) Cancel(ctx context.Context, events []int64, receiver string, dryR
 		}
 	}
 	return cancelled, nil
+}
+
+// HasMarks reports whether Cancel has anything to do.
+func (t Table) HasMarks(ctx context.Context, events []int64) (bool, error) {
+	for some := range slices.Chunk(events, rowsAtOnce) {
+		if marks, err := t.marksOf(ctx, some); len(marks) > 0 || err != nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+type givenMark struct {
+	event   int64
+	givenTo Names
+}
+
+func (t Table) marksOf(ctx context.Context, events []int64) ([]givenMark, error) {
+	read := func(r scan.Row, m *givenMark) error {
+		var givenTo string
+		return cmp.Or(r.Scan(&m.event, &givenTo), m.givenTo.read(givenTo))
+	}
+	return sqldb.Find(ctx, t.db, "find the events that wait for a first receiver", read, t.sql.marksOf, named.Args{"ids": events})
 }
