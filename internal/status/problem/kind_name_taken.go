@@ -82,11 +82,14 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 		found[i].Remedy = Remedy{moving + ":", c.HandOver()}
 		if noun == "queue" && len(found[i].Receivers) > 0 {
 			line := "If the tasks are meant for " + c.Owner + ", add `" + c.ServedBy() + "` to the OutboxOptions of the programs that enqueue them"
-			passOn := "`" + c.MoveTo(escape.Shell(name)) + "`"
+			passOn := c.MoveTo(escape.Shell(name))
 			if s.Owners.IsParked(c.Name, c.Service) {
-				found[i].Details = append(found[i].Details, line+", stop serving the queue in "+c.Service+", and run "+passOn+".")
+				found[i].Details = append(found[i].Details, line+", stop serving the queue in "+c.Service+", and run `"+passOn+"`.")
 			} else {
-				found[i].Details = []string{line + ". They run once that is deployed, or right away if you run " + passOn + ".", advice}
+				// This service has never tried to serve the queue, so taking the name away would stop everybody's tasks.
+				found[i].Details = []string{advice}
+				found[i].Remedy = Remedy{line + ". The waiting ones then run too, unless they have named another service. " +
+					"To pass them on right away:", passOn}
 			}
 		}
 		if !s.Owners.StillCollides(c) { // a transaction was open during the hand-over
