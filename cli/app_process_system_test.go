@@ -256,7 +256,7 @@ func TestStopDuringStart(t *testing.T) {
 func TestKeep(t *testing.T) {
 	t.Parallel()
 	for _, database := range []string{"", services.Postgres(t)} {
-		b := setup(t, "receivers:\n- {key: a, event: '*', exec: ['true']}\n")
+		b := setup(t, "receivers:\n- {key: a, event: order.placed, exec: ['true']}\n")
 		if database != "" {
 			b.store = database
 			b.succeeds("migrate")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -42,11 +43,17 @@ func Lengthen(ctx context.Context, st store.Store) error {
 
 // RecordForever returns what a relay or worker has to write at its start, if its store keeps events forever.
 func RecordForever(st store.Store, records *owners.Records) []sqldb.Statement {
-	if service := st.Info().Registry.Service(); ownKeep(st) == stored.Forever && TimeOf(records, service) < stored.Forever {
-		return []sqldb.Statement{timeFact(keepKind, service, stored.Forever).Set(st.Tables())}
+	service := st.Info().Registry.Service()
+	if ownKeep(st) < stored.Forever || TimeOf(records, service) >= stored.Forever || sqldb.Remembered[endsSoon](st.Tables()).Load() {
+		return nil
 	}
-	return nil
+	return []sqldb.Statement{timeFact(keepKind, service, stored.Forever).Set(st.Tables())}
 }
+
+// NeverRecordForever is for a command that ends soon, whose worker mustn't change the time of its service.
+func NeverRecordForever(st store.Store) { sqldb.Remembered[endsSoon](st.Tables()).Store(true) }
+
+type endsSoon struct{ atomic.Bool }
 
 // Inherit gives the new name of a service the time that the old one has declared, unless it has declared its own. A shorter
 // time isn't passed on, because a renaming can be a mistake.
