@@ -46,20 +46,21 @@ type withSource = read.Source
 // Problem is something that an operator should look at. Kind is a word such as no_relay, failing or late.
 // docs/operate/runbook.md lists all kinds, the most urgent first.
 type Problem struct {
-	Kind       string    `json:"kind"`
-	Receiver   string    `json:"receiver,omitempty"` // empty if it concerns several
-	Lane       string    `json:"lane,omitempty"`     // empty if it concerns several
-	Since      time.Time `json:"since,omitzero"`
-	Text       string    `json:"text"`                  // what is wrong, in up to three lines
-	Fix        string    `json:"fix"`                   // the command that helps
-	Deliveries int64     `json:"deliveries"`            // how many wait or failed because of it
-	RetryNow   bool      `json:"-"`                     // Fix ends the wait of pending deliveries
-	Down       bool      `json:"-"`                     // nothing succeeds, so a pause would hold up no working deliveries
-	HasFired   bool      `json:"-"`                     // some of the receiver's failures have fired a failure event
-	Delivery   int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
-	Target     string    `json:"target,omitempty"`      // the key that is paused
-	Event      string    `json:"event,omitempty"`       // the name that no receiver matches
-	Batch      int64     `json:"batch,omitempty"`       // the one that is blocked
+	Kind           string    `json:"kind"`
+	Receiver       string    `json:"receiver,omitempty"` // empty if it concerns several
+	Lane           string    `json:"lane,omitempty"`     // empty if it concerns several
+	Since          time.Time `json:"since,omitzero"`
+	Text           string    `json:"text"`                  // what is wrong, in up to three lines
+	Fix            string    `json:"fix"`                   // the command that helps
+	Deliveries     int64     `json:"deliveries"`            // how many wait or failed because of it
+	RetryNow       bool      `json:"-"`                     // Fix ends the wait of pending deliveries
+	Down           bool      `json:"-"`                     // nothing succeeds, so a pause would hold up no working deliveries
+	HasFired       bool      `json:"-"`                     // some of the receiver's failures have fired a failure event
+	IsBeyondRepair bool      `json:"-"`                     // its events can only be dismissed
+	Delivery       int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
+	Target         string    `json:"target,omitempty"`      // the key that is paused
+	Event          string    `json:"event,omitempty"`       // the name that no receiver matches
+	Batch          int64     `json:"batch,omitempty"`       // the one that is blocked
 
 	// Unavailable reports that the receiver returns waybill.Unavailable, so its deliveries will continue by themselves.
 	Unavailable bool `json:"unavailable,omitempty"`
@@ -175,6 +176,7 @@ func problemOf(state *read.State, found problem.Finding) Problem {
 		Text: text, Fix: fix,
 		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
 		Event: found.Event, Down: found.Down, Batch: found.Batch, Unavailable: found.Unavailable, HasFired: found.HasFired,
+		IsBeyondRepair: found.IsBeyondRepair,
 	}
 }
 

@@ -224,7 +224,7 @@ func remedies(p ops.Problem, role Role) (all []helpButton) {
 	found := problem.Finding{
 		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since, Down: p.Down,
 		Deliveries: p.Deliveries, Delivery: p.Delivery, RetryNow: p.RetryNow, Target: p.Target, Event: p.Event,
-		Batch: p.Batch, Unavailable: p.Unavailable, HasFired: p.HasFired,
+		Batch: p.Batch, Unavailable: p.Unavailable, HasFired: p.HasFired, IsBeyondRepair: p.IsBeyondRepair,
 	}
 	audience := problem.Readers
 	if role >= Operate {

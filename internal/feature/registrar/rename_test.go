@@ -76,7 +76,7 @@ func TestARenamedReceiverRunsEachEventOnceThroughADeployAndARollback(t *testing.
 				time.Sleep(25 * time.Hour)
 				running = w.start("shop", renamed)
 				time.Sleep(time.Minute)
-				running = deploy(running, w.posting(options, "books"))
+				deploy(running, w.posting(options, "books"))
 				time.Sleep(10 * time.Second)
 				if got := w.takeRuns()["posted"]; !slices.Equal(got, numbers(1, fired)) {
 					w.Fatalf("the runs are %v", got)

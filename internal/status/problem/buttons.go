@@ -41,12 +41,10 @@ func replayButtons(f Finding) []Button {
 	if f.IsBeyondRepair {
 		return dismissButton(f)
 	}
-	form, text := f.form(), "Replay the gap"
+	form := f.form()
 	form.Set("since", f.Since.UTC().Format(time.RFC3339)) // not the events from before the problem
 	form.Set("all_receivers", strconv.FormatBool(f.Receiver() == ""))
-	if f.Deliveries > 0 {
-		text = "Replay " + words.Count(f.Deliveries, "event", "events")
-	}
+	text := "Replay " + words.Count(f.Deliveries, "event", "events")
 	return append([]Button{{text, "replay?" + form.Encode(), Operators}}, dismissButton(f)...)
 }
 

@@ -25,7 +25,7 @@ var cameBackKind = definition{
 	Kind:      CameBack,
 	Meaning:   "A receiver that was removed is running again, and it hasn't got the events from the time in between.",
 	Reporters: []reporter{gaps},
-	Buttons:   replayButtons,
+	Buttons:   dismissButton, // a replay alone would pass over the cancelled deliveries
 }
 
 func removedWork(s *read.State) (found []Finding) {

@@ -41,6 +41,8 @@ type Advice struct {
 	Edit [2]string
 	// ForTasks means that it is only printed for the queue of an Asynq Outbox.
 	ForTasks bool
+	// NotForTasks means that it is never printed for one.
+	NotForTasks bool
 
 	// Shows is a part of the output of a command that changes nothing. NAME stands for the receiver or the queue.
 	// Other commands must end the problem.
@@ -84,7 +86,9 @@ func (i Incident) Setups() []Setup {
 
 // AdviceFor returns the commands that are printed in a shop with that setup.
 func (i Incident) AdviceFor(setup Setup) []Advice {
-	return slices.DeleteFunc(slices.Clone(i.Advice), func(a Advice) bool { return a.ForTasks && !setup.outbox })
+	return slices.DeleteFunc(slices.Clone(i.Advice), func(a Advice) bool {
+		return (a.ForTasks && !setup.outbox) || (a.NotForTasks && setup.outbox)
+	})
 }
 
 // Title is the name of a subtest.

@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/feature/unmatched"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -42,7 +43,7 @@ func (s *Shop) Work() {
 	}
 	paused, _, err := ops.Paused(ctx, s.program, s.Receiver)
 	s.must(err)
-	if paused != "" {
+	if isUndeclared := s.incident.Kind == problem.Undeclared && !slices.Contains(s.relay.Receivers, s.Receiver); paused != "" || isUndeclared {
 		return
 	}
 	s.end(s.take(s.claimWith(store.ClaimRequest{Limit: 100, Expired: true})), succeeded)
