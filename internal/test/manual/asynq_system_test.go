@@ -25,7 +25,7 @@ import (
 func runServers(
 	ctx context.Context, st store.Store, redis asynq.RedisConnOpt, mux asynq.Handler, mail, video asynq.Config,
 ) error {
-	queues := map[string]int{"mail": 1, "video": 1, "billing": 1} // another program serves billing
+	queues := map[string]int{"mail": 1, "video": 1, "billing": 1} // another program of this service serves billing
 	outbox, err := waybillasynq.NewOutbox(st, redis, asynq.Config{Queues: queues})
 	if err != nil {
 		return err
