@@ -41,9 +41,12 @@ func TestMinutesThatCanBeMonths(t *testing.T) {
 	})
 }
 
+// namedReceiver is for tests of the prune, which keeps a new name's events for a day if only a receiver for * gets them.
+var namedReceiver = strings.Replace(oneReceiver, "'*'", "order.placed", 1)
+
 func TestPruneUsesTheKeepOfRelays(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		b := &changing{testBundle: setup(t, oneReceiver)}
+		b := &changing{testBundle: setup(t, namedReceiver)}
 		b.fire()
 		b.succeeds("cancel", "--all")
 		for keep, want := range map[string]string{"1us": "pruned: 2", "90d": "pruned: 0"} {
@@ -59,7 +62,7 @@ func TestPruneUsesTheKeepOfRelays(t *testing.T) {
 func TestRetentionChangesTheTimeOfARetiredService(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		b := &changing{testBundle: setup(t, oneReceiver)}
+		b := &changing{testBundle: setup(t, namedReceiver)}
 		b.prints("no service has recorded", "retention")
 		b.fails(1, []string{`"shop" hasn't recorded`}, "prune", "--service", "shop", "--older-than", "1us")
 		b.fire()

@@ -51,7 +51,7 @@ func shareOneDatabase(t *testing.T, db *stores.Database, url string) {
 	poll.Until(t, "the status reports all collisions", func() bool {
 		status := w.command("status")
 		return !slices.ContainsFunc([]string{"receiver mail", "queue default", "schedule cleanup"}, func(name string) bool {
-			return !strings.Contains(status, name+" belongs to the service shop, so it doesn't run in billing")
+			return !strings.Contains(status, name+" belongs to the service shop, so it doesn't run")
 		})
 	})
 	shop.order(orders)

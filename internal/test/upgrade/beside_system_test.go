@@ -181,14 +181,14 @@ func TestCommandsOperateProcessesOfTheOtherRelease(t *testing.T) {
 func TestSubscriptionsAndDueTimesBesideTheOtherRelease(t *testing.T) {
 	inBothDirections(t, func(b *testBundle, ofProducer, ofSubscriber string) {
 		d := b.newDestination()
-		producer := b.newService("shop", ofProducer, "receivers: [{key: plain, event: '*', http: URL/plain}]", d)
+		producer := b.newService("shop", ofProducer, "receivers: [{key: plain, event: 'entry.*', http: URL/plain}]", d)
 		subscriber := b.newService("billing", ofSubscriber,
 			"receivers: [{key: subscriber, event: entry.made, http: URL/subscriber, subscribe: true, flow: {by: Key, ordered: true}}]", d)
 		stop := subscriber.start("run")
 		poll.Until(b, "the subscription exists", func() bool { return b.query("SELECT lane FROM new.subscription WHERE NOT ended") != nil })
 		stop()
 
-		producer.do("fire other --payload {}")
+		producer.do("fire entry.other --payload {}")
 		for n := 1; n <= 3; n++ {
 			producer.do(fmt.Sprintf(`fire entry.made --payload {"Key":"a","N":%d}`, n))
 		}
@@ -197,7 +197,7 @@ func TestSubscriptionsAndDueTimesBesideTheOtherRelease(t *testing.T) {
 		stopProducer := producer.start("run --keep 1s --prune-every 1s")
 		poll.Until(b, "the producer has fired the incoming rows, and pruned the event that the subscriber doesn't get", func() bool {
 			return len(d.arrivals("/plain")) >= 5 && b.query("SELECT id FROM new.incoming") == nil &&
-				b.query("SELECT id FROM new.event WHERE name = 'other'") == nil
+				b.query("SELECT id FROM new.event WHERE name = 'entry.other'") == nil
 		})
 
 		stop = subscriber.start("run")
