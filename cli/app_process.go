@@ -37,6 +37,8 @@ type process struct {
 	here   []string // the lanes with receivers that run in this process
 	queued []string // those of both that have a queue
 
+	stock *launch.Stock // nil unless the receivers come from the records
+
 	store       store.Store
 	queue       backend.TaskBackend // nil if no lane has one
 	log         *slog.Logger
@@ -98,7 +100,7 @@ func (a *app) lanes(serves runsLane) (names []string) {
 // run delivers.
 func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Context) error) (err error) {
 	p.log = a.log
-	if len(p.queued) > 0 || a.queues.isLocal(a.backend) {
+	if len(p.queued) > 0 || p.stock != nil || a.queues.isLocal(a.backend) {
 		if p.queue, err = a.openQueue(cmd); err != nil {
 			return err
 		}
@@ -106,7 +108,12 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 	if p.store, err = a.openStore(cmd, a.conns(len(p.relays), p.slots, p.here), mustWrite); err != nil {
 		return err
 	}
-	if a.options.Connect != nil {
+	if p.stock != nil {
+		p.stock.Store, p.stock.Logger = p.store, p.log
+		if p.relays, err = p.stock.Load(cmd.Context()); err != nil {
+			return err
+		}
+	} else if a.options.Connect != nil {
 		if p.inboxes, p.outboxes, err = a.options.Connect(p.store); err != nil {
 			return err
 		}
@@ -145,10 +152,15 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 
 // plan returns what the process does for each lane. deliver checks it before anything runs.
 func (p *process) plan() launch.Process {
-	return launch.Process{
+	plan := launch.Process{
 		Store: p.store, Logger: p.log, Queue: p.queue, Checked: true,
 		Relayed: p.relays, Worked: p.here, Queued: p.queued,
 	}
+	if p.stock != nil {
+		plan.Relayed = p.stock.Relayed()
+		plan.Queued = plan.Relayed
+	}
+	return plan
 }
 
 func (p *process) checkReady(ctx context.Context) error {
@@ -164,7 +176,7 @@ func (p *process) checkReady(ctx context.Context) error {
 // serveAdmin starts the admin endpoint, and sets the hooks that update the metrics.
 func (p *process) serveAdmin() (stop func(), err error) {
 	// Workers would report the same backlog as relays.
-	collector := metrics.New(metrics.Config{Store: p.store, Queue: p.queue, Backlog: len(p.relays) > 0, Logger: p.log})
+	collector := metrics.New(metrics.Config{Store: p.store, Queue: p.queue, Backlog: len(p.relays) > 0 || p.stock != nil, Logger: p.log})
 	var loops admin.Loops
 	p.relayHooks, p.workerHooks = collector.RelayHooks(p.relays...), collector.WorkerHooks()
 	count := p.relayHooks.Polled
@@ -174,7 +186,7 @@ func (p *process) serveAdmin() (stop func(), err error) {
 	}
 	_, stop, err = admin.Start(admin.Config{
 		Addr: p.addr, Pprof: p.pprof, Metrics: collector, Logger: p.log,
-		Live:  func() error { return loops.Live(p.poll) },
+		Live:  func() error { return loops.Live(p.poll, p.plan().Relayed...) },
 		Ready: p.checkReady,
 	})
 	return stop, err

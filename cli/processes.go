@@ -78,6 +78,9 @@ func processNote(report *ops.Report, process ops.Process) string {
 		notes = append(notes, "DIFFERS: "+process.Differs)
 	}
 	if queue := process.Queue; queue != nil && !process.Lost {
+		if queue.StockFor != "" {
+			notes = append(notes, "follows the records of "+queue.StockFor)
+		}
 		if queue.Down != "" {
 			notes = append(notes, "QUEUE DOWN: "+phrase.Brief(queue.Down))
 		}

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -119,10 +120,10 @@ type Loops struct {
 // Polled records a poll of the lane's relay.
 func (l *Loops) Polled(lane string) { l.polled.Store(lane, time.Now()) }
 
-// Live returns an error if a relay's last poll is older than the poll interval plus two minutes.
-func (l *Loops) Live(poll time.Duration) error {
+// Live returns an error if the last poll of one of the lanes is older than the poll interval plus two minutes.
+func (l *Loops) Live(poll time.Duration, lanes ...string) error {
 	for lane, polled := range l.polled.Range {
-		if silent := time.Since(polled.(time.Time)); silent > poll+maxSilence {
+		if silent := time.Since(polled.(time.Time)); silent > poll+maxSilence && slices.Contains(lanes, lane.(string)) {
 			return fmt.Errorf("the relay of lane %s has not polled for %s: restart the process",
 				lane, silent.Round(time.Second))
 		}

@@ -67,7 +67,7 @@ func (r *Receiver) IsPerService() bool {
 }
 
 // Encode returns the value of a fact.
-func Encode[T Declaration | Retention | Removal](value T) string {
+func Encode[T Declaration | Retention | Removal | Settings](value T) string {
 	text, _ := json.Marshal(value) // cannot fail on the times of a clock
 	return string(text)
 }

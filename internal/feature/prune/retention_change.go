@@ -179,9 +179,10 @@ func Change(ctx context.Context, st store.Store, service string, keep time.Durat
 	running = ofService(running, service)
 	if slices.ContainsFunc(running, func(p store.Process) bool {
 		own := KeepOf(*p.Queue)
-		return p.Kind == "relay" && own != keep && (own > cmp.Or(keep, store.DefaultKeep) || allAskFor(running, own))
+		recordsIt := p.Kind == "relay" || p.Queue.DeputyFor != nil
+		return recordsIt && own != keep && (own > cmp.Or(keep, store.DefaultKeep) || allAskFor(running, own))
 	}) {
-		return input.Errorf("a running relay of %s has a different --keep: restart it with the new time instead", service)
+		return input.Errorf("a running relay or worker of %s has a different --keep: restart it with the new time instead", service)
 	}
 	db := st.Tables()
 	forget := func(kind declared.Kind) sqldb.Statement {

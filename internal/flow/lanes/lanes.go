@@ -94,7 +94,11 @@ func Combine(
 	}
 	for _, row := range next {
 		waits[row.receiver] = waits[row.receiver] || !row.availableAt.After(row.now)
-		name := reg.Receiver(row.receiver).Lane
+		receiver := reg.Receiver(row.receiver)
+		if receiver == nil { // a stock relay has just dropped it
+			continue
+		}
+		name := receiver.Lane
 		lane := lanes[name]
 		if !slices.ContainsFunc(lane.Pauses, func(p store.Pause) bool { return p.Receiver == row.receiver }) {
 			lane.NewLimits = lane.NewLimits || row.newLimits

@@ -125,9 +125,9 @@ type receiver struct {
 	readAt   time.Time
 	rules    flowrows.Rules
 	next     Next
-	declared bool // by this process
-	plain    bool // this process has claimed rows without turns
-	recount  bool // and now the receiver has rules, which do not count these rows yet
+	declared *flow.Rules // by this process; those of a stock relay change with a deploy
+	plain    bool        // this process has claimed rows without turns
+	recount  bool        // and now the receiver has rules, which do not count these rows yet
 
 	foundBusy bool // see FoundSharedRateBusy
 
@@ -195,26 +195,17 @@ func (rs *Receivers) mustDeclare(name string, r *receiver) bool {
 	case declaration == nil:
 		return false
 	case own == r.rules.Declared:
-		r.declared = true
+		if r.declared == nil || *r.declared != own {
+			r.declared = new(own)
+		}
 		return own != flow.Rules{} && age >= confirmEvery
 	}
 	other := r.rules.Declared
-	if other == (flow.Rules{}) || age >= confirmedFor || stricter(own, other) {
+	if other == (flow.Rules{}) || age >= confirmedFor || own.IsStricter(other) {
 		return true
 	}
 	// The last start wins. But an old process that restarts during a deploy must not end the order.
-	return !r.declared && !stricter(other, own)
-}
-
-// stricter reports whether a promises something that b does not. The order decides first, or two relays could keep
-// replacing each other's rules.
-func stricter(a, b flow.Rules) bool {
-	return stricterOrder(a, b) || (a.SharedRate != "" && b.SharedRate == "" && !stricterOrder(b, a))
-}
-
-// stricterOrder reports whether a promises an order or a run that b does not.
-func stricterOrder(a, b flow.Rules) bool {
-	return a.Ordered && (!b.Ordered || (b.SkipFailed && !a.SkipFailed) || (b.Latest && !a.Latest))
+	return (r.declared == nil || *r.declared != own) && !other.IsStricter(own)
 }
 
 // mustForgetPauses reports whether to look for expired pauses of keys.

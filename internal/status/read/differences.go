@@ -14,8 +14,9 @@ import (
 // differences says how the receivers of each process differ from the usual ones of its service, by id.
 func (b *Backlog) differences() map[string]string {
 	byID := map[string]string{}
-	for _, process := range b.Processes {
-		usual := b.usual(Where(b.Processes, func(p store.Process) bool { return IsSameService(p, process) }))
+	declaring := Where(b.Processes, func(p store.Process) bool { return !IsStock(p) })
+	for _, process := range declaring {
+		usual := b.usual(Where(declaring, func(p store.Process) bool { return IsSameService(p, process) }))
 		if process.Digest == usual.Digest {
 			continue
 		}

@@ -26,9 +26,7 @@ func (o *Overview) scheduleKeys(ctx context.Context, st store.Store) (map[string
 	byName := map[string]schedule.KeySummary{}
 	declared := schedule.KeyedNames(o.Registry)
 	for _, process := range o.Processes {
-		if process.Queue != nil {
-			declared = append(declared, process.Queue.KeyedSchedules...)
-		}
+		declared = append(declared, o.Reports[process.ID].KeyedSchedules...)
 	}
 	for _, name := range declared {
 		byName[name] = schedule.KeySummary{}
@@ -57,10 +55,10 @@ func (o *Overview) keyedSchedule(row schedule.Row, keys schedule.KeySummary) Sch
 	s := Schedule{Name: row.Name, Row: row, Keys: &keys, Paused: row.Pause.EndsAfter(o.At)}
 	var relays []string
 	for _, process := range o.Processes {
-		if process.Queue != nil && slices.Contains(process.Queue.KeyedSchedules, s.Name) {
+		if report := o.Reports[process.ID]; slices.Contains(report.KeyedSchedules, s.Name) {
 			relays = append(relays, phrase.ProcessName(process.ID))
-			s.Error = cmp.Or(s.Error, process.Queue.ScheduleErrors[s.Name])
-			s.IsBehind = s.IsBehind || slices.Contains(process.Queue.SkippingSchedules, s.Name)
+			s.Error = cmp.Or(s.Error, report.ScheduleErrors[s.Name])
+			s.IsBehind = s.IsBehind || slices.Contains(report.SkippingSchedules, s.Name)
 		}
 	}
 	s.Relays = len(SortedSet(relays))
