@@ -17,6 +17,7 @@ const troubleTime = 20 * time.Second
 
 // scenario is a program and what happens to it. The same seed gives the same scenario.
 type scenario struct {
+	stockRelays bool
 	random      *rand.Rand
 	processes   int
 	slots       int  // of each process

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -48,6 +47,20 @@ func TestPromises(t *testing.T) {
 	}
 }
 
+// A stock relay only has the records, and has to keep the same promises.
+func TestPromisesWithStockRelays(t *testing.T) {
+	bubble.Slow(t)
+	t.Parallel()
+	firsts := append(slices.Clone(incidents[:soak.Size(1, len(incidents))]), (*scenario).restlessKey, (*scenario).sharedRate)
+	for seed, first := range firsts {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			s := newScenario(seed, first)
+			s.stockRelays, s.sharedQueue = true, true
+			checkPromises(t, s)
+		})
+	}
+}
+
 // latestSeeds is the number of further scenarios with Flow.Latest.
 var latestSeeds = soak.Size(1, 2)
 
@@ -61,7 +74,7 @@ func checkPromises(t *testing.T, s *scenario) {
 			t.Log(s)
 		}
 	}()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := play(t, s)
 		for name, check := range promises {
 			if err := check(r); err != nil {

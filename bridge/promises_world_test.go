@@ -9,14 +9,20 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/connect/launch"
 	"github.com/waybill-go/waybill/internal/test/gated"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/worker"
 )
 
 // world plays a scenario with real relays and workers, and records what happens.
@@ -25,7 +31,8 @@ type world struct {
 	began time.Time
 	store store.Store
 	queue *sharedQueue
-	stops []func() // of each process
+	stops []func()         // of each process
+	stock *stores.Database // nil unless the relays are stock ones
 
 	mu           sync.Mutex // guards the destinations, and the calls of the record
 	destinations map[party]destination
@@ -58,7 +65,12 @@ var operator = ops.Action{By: "test"}
 func play(t *testing.T, s *scenario) *record {
 	w := &world{t: t, began: time.Now(), queue: newSharedQueue(), destinations: map[party]destination{}}
 	w.scenario = s
-	w.store = sqlitetest.Memory(t, w.registry())
+	if s.stockRelays {
+		w.stock = stores.Postgres(t, stores.Options{Shared: true})
+		w.store = w.stock.Open(w.registry())
+	} else {
+		w.store = sqlitetest.Memory(t, w.registry())
+	}
 	for range s.processes {
 		w.stops = append(w.stops, w.start())
 	}
@@ -206,13 +218,37 @@ func (w *world) start() (stop func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	ended := make(chan error)
 	options := bridge.Options{Slots: w.slots, Drain: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
-	go func() { ended <- bridge.Run(ctx, w.store, queue, options) }()
+	if w.stock == nil {
+		go func() { ended <- bridge.Run(ctx, w.store, queue, options) }()
+	} else {
+		relays := &launch.Stock{Store: w.stock.Open(waybill.NewRegistry("shop")), Logger: options.Logger}
+		go func() { ended <- w.runWithStockRelays(ctx, relays, options) }()
+	}
 	return func() {
 		cancel()
 		if err := <-ended; err != nil {
 			w.t.Error(err)
 		}
 	}
+}
+
+func (w *world) runWithStockRelays(ctx context.Context, relays *launch.Stock, options bridge.Options) error {
+	own, err := worker.New(worker.Config{Store: w.store, Backend: w.queue, Slots: options.Slots, Drain: options.Drain, Logger: options.Logger})
+	if err != nil {
+		return err
+	}
+	var group errgroup.Group
+	group.Go(func() error { return own.Run(ctx) })
+	for ctx.Err() == nil {
+		if _, err := relays.Load(ctx); err == nil { // the worker has recorded its receivers
+			group.Go(func() error {
+				return relays.Run(ctx, launch.Process{Store: relays.Store, Queue: w.queue, Logger: options.Logger}, relay.Config{})
+			})
+			break
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return group.Wait()
 }
 
 func (w *world) restart(process int) {

@@ -26,7 +26,9 @@ changes an unfinished delivery.
 A scheduled delivery gets the same due time that it would have had when its event was fired.
 --limit never stops partway through a receiver's targets for one event.
 
-If a receiver is declared in Go, run this command from the program that declares it.`,
+Without a receivers file, the command uses the receivers that workers have recorded. For one
+with keys or targets, --new-targets, --reopen and --early need its code, and so does any replay
+if it only runs the latest event. Then run this command from the program that declares it.`,
 		Example: `  bridge replay --receiver audit.log --since 7d
   bridge replay --receiver audit.log --event-name order.placed --dry-run
   bridge replay --reopen 41 42`,
@@ -52,7 +54,7 @@ If a receiver is declared in Go, run this command from the program that declares
 		r.Receivers = append(r.Receivers, key)
 		return nil
 	})
-	flags.BoolVar(&r.all, "all-receivers", false, "all receivers that this program declares")
+	flags.BoolVar(&r.all, "all-receivers", false, "all receivers that this program declares, or else all recorded ones")
 	flags.Func("event-name", "only events with this `name`", once(&r.Events.Name))
 	flags.Func("since", "only events recorded since this `time`, as in 90m, 2d or 06:33 (UTC)",
 		sinceTime(&r.Events.Since))

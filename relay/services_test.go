@@ -78,7 +78,8 @@ func TestPruneFailsAlone(t *testing.T) {
 }
 
 func TestNegativeKeepDeletesNothing(t *testing.T) {
-	test(t, func(b *testBundle) {
+	t.Parallel()
+	testWith(t, nil, func(b *testBundle) {
 		old := &pruningStore{Store: b.store, keep: -1}
 		r := b.new(Config{Store: old})
 		b.once(r, 0, 0)

@@ -13,6 +13,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/base/recorded"
+	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/memstore"
 	"github.com/waybill-go/waybill/store"
@@ -29,6 +32,7 @@ type testBundle struct {
 	store *memstore.Store
 	queue *testQueue
 	log   *logtest.Log
+	stock map[*waybill.Registry]*waybill.Registry // by that of the program; nil for relays with the code
 
 	mu    sync.Mutex
 	calls map[string][]time.Time // of the store, by method
@@ -39,9 +43,43 @@ type testBundle struct {
 }
 
 // test runs f with receivers a and b of lane default and receiver m of lane mail, and
-// with queue leases of one minute.
+// with queue leases of one minute. It does that both for relays with the code and for stock ones.
 func test(t *testing.T, f func(b *testBundle)) {
 	t.Parallel()
+	t.Run("code", func(t *testing.T) { testWith(t, nil, f) })
+	t.Run("stock", func(t *testing.T) { testWith(t, map[*waybill.Registry]*waybill.Registry{}, f) })
+}
+
+// stockStore is the store of a stock relay.
+type stockStore struct {
+	store.Store
+	registry *waybill.Registry
+}
+
+func (s stockStore) Info() store.Info {
+	info := s.Store.Info()
+	info.Registry = s.registry
+	return info
+}
+
+// asStock gives a store the registry that the records of its program lead to.
+func (b *testBundle) asStock(st store.Store) store.Store {
+	program := st.Info().Registry
+	var facts []declared.Fact
+	for _, r := range program.Receivers("") {
+		settings := owners.Encode(owners.SettingsOf(r, program.Lanes()[r.Lane]))
+		record := owners.Encode(owners.Declaration{Lane: r.Lane, OnFailure: r.OnFailure})
+		facts = append(facts, declared.Fact{Kind: owners.SettingsKind, Name: r.Key, Service: "shop", Value: settings},
+			declared.Fact{Kind: owners.ReceiverKind, Name: r.Key, Service: "shop", Value: record})
+	}
+	if b.stock[program] == nil {
+		b.stock[program] = waybill.NewRegistry("shop")
+	}
+	recorded.Replace(b.stock[program], owners.NewRecords(1, facts).Registry("shop"))
+	return stockStore{st, b.stock[program]}
+}
+
+func testWith(t *testing.T, stock map[*waybill.Registry]*waybill.Registry, f func(b *testBundle)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		reg := waybill.NewRegistry("shop")
@@ -55,7 +93,7 @@ func test(t *testing.T, f func(b *testBundle)) {
 			reg.AddLane(lane, waybill.LaneOptions{QueueLease: time.Minute})
 		}
 		b := &testBundle{
-			T: t, store: memstore.New(t, reg), queue: &testQueue{signal: make(chan struct{}, 1)},
+			T: t, stock: stock, store: memstore.New(t, reg), queue: &testQueue{signal: make(chan struct{}, 1)},
 			calls: map[string][]time.Time{}, on: map[string]func(context.Context, any) error{}, after: map[string]func() error{},
 		}
 		b.store.Before(func(ctx context.Context, method string, request any) error {
@@ -108,6 +146,9 @@ func (b *testBundle) new(config Config) *Relay {
 	b.Helper()
 	if config.Store == nil {
 		config.Store = b.store
+	}
+	if b.stock != nil {
+		config.Store = b.asStock(config.Store)
 	}
 	if config.Backend == nil {
 		config.Backend = measuredQueue{b.queue}

@@ -3,6 +3,8 @@ package store
 import (
 	"fmt"
 	"time"
+
+	"github.com/waybill-go/waybill"
 )
 
 // ReplayOptions change what Store.Replay does. Applications use ops.ReplayAll.
@@ -13,6 +15,8 @@ type ReplayOptions struct {
 	DryRun     bool // the caller rolls back, so the store may omit writes
 
 	Services []string // optional: leaves out the events that other services than these have fired
+
+	Registry *waybill.Registry // optional: has the receiver, in place of the store's
 
 	Choose  func(ReplayedDelivery) bool // optional: reports whether to add or reopen a delivery
 	Changed func(ReplayedDelivery)      // optional: called for each one that was added or reopened

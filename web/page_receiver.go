@@ -71,6 +71,8 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 	}
 	if declared := r.dashboard.Store.Info().Registry.Receiver(p.Key); declared != nil {
 		p.OnFailure = declared.OnFailure
+	} else if recorded := pages.Of(report).Recorded(p.Key); recorded != nil {
+		p.OnFailure = recorded.OnFailure
 	}
 	for _, problem := range report.Problems {
 		ofItsLane := problem.Receiver == "" && problem.Lane != "" && problem.Lane == p.Lane

@@ -174,7 +174,7 @@ func (r *request) haltsOf(lane string) (all []string, err error) {
 
 // judge returns a lane with the advice for its current load.
 func (r *request) judge(name string, running ops.Measurement, since time.Time) *lanePage {
-	source := planner.FromLane(r.Store, name, running, since)
+	source := planner.FromLane(r.Context(), r.Store, name, running, since)
 	question := source.Question()
 	report, err := planner.Answer(r.Context(), source, planner.Request{Question: question, AveragesOnly: true})
 	lane := &laneData{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}

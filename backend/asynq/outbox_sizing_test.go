@@ -31,7 +31,7 @@ func TestThePlannerReplaysTasks(t *testing.T) {
 		lane := b.store.Info().Registry.Receiver(b.await(40)[0].Receiver).Lane
 		measured, err := ops.Measure(t.Context(), b.store, nil, lane)
 		b.must(err)
-		source := planner.FromLane(b.store, lane, measured, time.Time{})
+		source := planner.FromLane(t.Context(), b.store, lane, measured, time.Time{})
 		q := source.Question()
 		q.Wait = 3500 * time.Millisecond
 		report, err := planner.Answer(t.Context(), source, planner.Request{Question: q})

@@ -6,7 +6,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/runtimes"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/planner/files"
 	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/ops"
@@ -20,11 +22,30 @@ type Source struct {
 }
 
 // FromLane returns a running lane with its history since a time. The zero time is a week ago.
-func FromLane(st store.Store, name string, m ops.Measurement, since time.Time) Source {
+func FromLane(ctx context.Context, st store.Store, name string, m ops.Measurement, since time.Time) Source {
 	return Source{
 		Traffic:  func(ctx context.Context) (*replay.Trace, error) { return replay.OfLane(ctx, st, name, since) },
-		measured: questionOf(name, m, st.Info().Registry, since),
+		measured: questionOf(name, m, declarationsOf(ctx, st, name), since),
 	}
+}
+
+// declarationsOf returns the program's registry if that has the lane, and otherwise what the lane's service has recorded.
+func declarationsOf(ctx context.Context, st store.Store, lane string) *waybill.Registry {
+	own := st.Info().Registry
+	if len(own.Receivers(lane)) > 0 {
+		return own
+	}
+	if records, err := owners.Read(ctx, st.Tables()); err == nil { // the advice can do without
+		for _, receiver := range records.Receivers {
+			if receiver.Lane != lane {
+				continue
+			}
+			if recorded := records.Declaring(own, receiver.Name); recorded != nil {
+				return recorded
+			}
+		}
+	}
+	return own
 }
 
 // Question returns the question for a lane as it is running. Each request needs its own, because [Answer] updates its Live.

@@ -27,20 +27,20 @@ type Settings struct {
 	RenamedTo string   `json:"renamed_to,omitempty"`
 	Events    []string `json:"events"`
 
-	Delay        time.Duration       `json:"delay,omitempty"`
-	Lease        time.Duration       `json:"lease"`
-	LeaseSource  waybill.LeaseSource `json:"lease_source,omitempty"`
-	Timeout      time.Duration       `json:"timeout"`
-	MaxAttempts  int                 `json:"max_attempts"`
-	Backoff      [2]time.Duration    `json:"backoff"`
-	GiveUpAfter  time.Duration       `json:"give_up_after"`
-	ExpiresAfter time.Duration       `json:"expires_after,omitempty"`
-	MaxEvents    int                 `json:"max_events,omitempty"`
-	Subscribe    bool                `json:"subscribe,omitempty"`
-	OnFailure    string              `json:"on_failure,omitempty"`
-	HasKey       bool                `json:"has_key,omitempty"`
-	HasTargets   bool                `json:"has_targets,omitempty"`
-	Flow         *flowSettings       `json:"flow,omitempty"`
+	Delay        time.Duration    `json:"delay,omitempty"`
+	Lease        time.Duration    `json:"lease"`
+	Timeout      time.Duration    `json:"timeout"`
+	MaxAttempts  int              `json:"max_attempts"`
+	Backoff      [2]time.Duration `json:"backoff"`
+	GiveUpAfter  time.Duration    `json:"give_up_after"`
+	ExpiresAfter time.Duration    `json:"expires_after,omitempty"`
+	MaxEvents    int              `json:"max_events,omitempty"`
+	Subscribe    bool             `json:"subscribe,omitempty"`
+	OnFailure    string           `json:"on_failure,omitempty"`
+	TxType       string           `json:"tx_type,omitempty"`
+	HasKey       bool             `json:"has_key,omitempty"`
+	HasTargets   bool             `json:"has_targets,omitempty"`
+	Flow         *flowSettings    `json:"flow,omitempty"`
 
 	Lane       string        `json:"lane"`
 	Queue      string        `json:"queue,omitempty"`
@@ -69,9 +69,9 @@ type limitSettings struct {
 func SettingsOf(r *waybill.Receiver, lane waybill.LaneOptions) Settings {
 	s := Settings{
 		Key: r.Key, RenamedTo: r.RenamedTo(), Events: append([]string{r.Event}, r.Events...),
-		Delay: r.Delay, Lease: r.Lease, LeaseSource: r.LeaseSource(), Timeout: r.Timeout, MaxAttempts: r.MaxAttempts,
+		Delay: r.Delay, Lease: r.Lease, Timeout: r.Timeout, MaxAttempts: r.MaxAttempts,
 		Backoff: [2]time.Duration{r.Backoff.Base, r.Backoff.Max}, GiveUpAfter: r.GiveUpAfter, ExpiresAfter: r.ExpiresAfter,
-		MaxEvents: r.MaxEvents, Subscribe: r.Subscribe, OnFailure: r.OnFailure,
+		MaxEvents: r.MaxEvents, Subscribe: r.Subscribe, OnFailure: r.OnFailure, TxType: r.TxType,
 		Lane: r.Lane, Queue: lane.Queue, QueueLease: lane.QueueLease, InRelay: lane.InRelay, External: lane.External,
 	}
 	if f := r.Flow; f != nil {
@@ -82,11 +82,11 @@ func SettingsOf(r *waybill.Receiver, lane waybill.LaneOptions) Settings {
 	return s
 }
 
-var errNoCode = errors.New("this program doesn't have the receiver's functions")
+var errNoCode = errors.New("this needs the receiver's key or targets function: use the program that declares it, or its receivers file")
 
 // Receiver returns the receiver without its Run. A key or targets function only shows that there is one, and always fails.
 func (s Settings) Receiver() waybill.Receiver {
-	r := waybill.Receiver{Key: s.Key, Events: s.Events, Options: waybill.Options{
+	r := waybill.Receiver{Key: s.Key, Events: s.Events, TxType: s.TxType, Options: waybill.Options{
 		Lane: s.Lane, Delay: s.Delay, Lease: s.Lease, Timeout: s.Timeout, MaxAttempts: s.MaxAttempts,
 		Backoff: waybill.Backoff{Base: s.Backoff[0], Max: s.Backoff[1]}, GiveUpAfter: s.GiveUpAfter, ExpiresAfter: s.ExpiresAfter,
 		MaxEvents: s.MaxEvents, Subscribe: s.Subscribe, OnFailure: s.OnFailure,
@@ -139,15 +139,6 @@ func (r *Records) Settings(service string) map[string]SettingsFact {
 	return all
 }
 
-// SettingsFor returns the settings that the owner of a receiver has recorded.
-func (r *Records) SettingsFor(key string) (_ SettingsFact, found bool) {
-	if owner := r.Receiver(key); owner != nil && owner.Lane != "" {
-		fact, found := r.Settings(owner.Service)[key]
-		return fact, found
-	}
-	return SettingsFact{}, false
-}
-
 // Registry returns the receivers and lanes that a service runs, without their functions. Fire treats these receivers as
 // undeclared, so it leaves their deliveries to a program with the code.
 func (r *Records) Registry(service string) *waybill.Registry {
@@ -176,6 +167,20 @@ func (r *Records) Registry(service string) *waybill.Registry {
 		reg.AddLane(name, waybill.LaneOptions{Queue: s.Queue, QueueLease: s.QueueLease, InRelay: s.InRelay, External: s.External})
 	}
 	return reg
+}
+
+// Declaring returns a program's registry if that has the code of a receiver, and otherwise that of the receiver's owner. It is
+// nil if neither has the receiver.
+func (r *Records) Declaring(own *waybill.Registry, key string) *waybill.Registry {
+	if receiver := own.Receiver(key); receiver != nil && !LacksCode(receiver) {
+		return own
+	}
+	if owner := r.Receiver(key); owner != nil {
+		if reg := r.Registry(owner.Service); reg.Receiver(key) != nil {
+			return reg
+		}
+	}
+	return nil
 }
 
 // addWithoutCode gets around the checks that only make sense for one release of a program. The failure events of two

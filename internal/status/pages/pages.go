@@ -3,6 +3,7 @@
 package pages
 
 import (
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -25,3 +26,6 @@ func (r Report) stateOf(receiver *ops.Receiver) *read.Receiver { return r.state.
 
 // ResumeCommand returns the command line that ends a pause.
 func (r Report) ResumeCommand(pause store.Pause) string { return r.state.ResumeCommand(pause) }
+
+// Recorded returns what its service has recorded about a receiver, or nil.
+func (r Report) Recorded(receiver string) *owners.Receiver { return r.state.Owners.Receiver(receiver) }

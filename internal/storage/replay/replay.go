@@ -95,6 +95,7 @@ type Replay struct {
 
 // New refuses a receiver that is not declared.
 func New(reg *waybill.Registry, receiver string, filter store.EventFilter) (*Replay, error) {
+	reg = cmp.Or(filter.Replay.Registry, reg)
 	declared, alone, err := Receiver(reg, receiver)
 	if err != nil {
 		return nil, err
@@ -163,7 +164,7 @@ func (r *Replay) Result(err error) (int, error) {
 func (r *Replay) replay(ctx context.Context, tables Tables, events []*waybill.Event) error {
 	var rows []Row
 	for _, event := range events {
-		plan, err := tables.Plan(ctx, event)
+		deliveries, err := r.plan(ctx, tables, event)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -171,8 +172,7 @@ func (r *Replay) replay(ctx context.Context, tables Tables, events []*waybill.Ev
 			r.skipped.Add(event.ID, err)
 			continue
 		}
-		for _, planned := range plan.Deliveries {
-			planned.DueAt = r.DueAt(event, planned)
+		for _, planned := range deliveries {
 			rows = append(rows, Row{PlannedDelivery: planned, Event: event.ID})
 		}
 		if len(rows) >= min(RowsAtOnce, r.limit-r.written) {
@@ -183,6 +183,24 @@ func (r *Replay) replay(ctx context.Context, tables Tables, events []*waybill.Ev
 		}
 	}
 	return r.write(ctx, tables, rows)
+}
+
+// plan returns a placeholder if another program has to compute the key or the targets. That can't carry any options, and
+// with Flow.Latest it would replace newer events. In those cases the missing function fails, so the event is skipped.
+func (r *Replay) plan(ctx context.Context, tables Tables, event *waybill.Event) ([]waybill.PlannedDelivery, error) {
+	isLatest := r.Receiver.Flow != nil && r.Receiver.Flow.Latest
+	if lacksCode(r.Receiver) && r.Receiver.Targets != nil && !isLatest && !r.options.NewTargets && !r.options.Early {
+		name := stored.PlaceholderReceiver(r.Receiver.Key)
+		return []waybill.PlannedDelivery{{Receiver: name, MaxAttempts: stored.PlaceholderAttempts, DueAt: r.due[event.ID]}}, nil
+	}
+	plan, err := tables.Plan(ctx, event)
+	if err != nil {
+		return nil, err
+	}
+	for i, planned := range plan.Deliveries {
+		plan.Deliveries[i].DueAt = r.DueAt(event, planned)
+	}
+	return plan.Deliveries, nil
 }
 
 // ScanEvent reads the columns of scan.Event, and then the event's not_before.

@@ -47,6 +47,7 @@ var programs = map[string]func() int{
 	"journal": func() int { return cli.Main(journal(os.Getenv(postingsRecord))) },
 	"indexer": func() int { return cli.Main(indexer(os.Getenv(indexerRecord))) },
 	"service": runService,
+	"ledger":  runLedger,
 }
 
 func TestMain(m *testing.M) {
