@@ -118,7 +118,7 @@ func TestFindByOwnIDs(t *testing.T) {
 		p.succeeds("fire", "unwanted", "--payload", "1", "--dedupe-key", "alone")
 		p.outputHas("show alone", "unwanted", "no deliveries")
 		p.outputHas("list --dedupe-key alone", "no deliveries")
-		p.outputHas("cancel --dedupe-key alone", "cancelled: 0")
+		p.outputHas("cancel --dedupe-key alone", "cancelled: 1") // it was waiting for its first receiver
 		p.db.Exec(`UPDATE #event SET payload = NULL WHERE id = 2`)
 		p.outputHas("show --dedupe-key req-77 --show-payload", "event 2", "payload deleted")
 

@@ -163,7 +163,7 @@ func buttonsOf(p ops.Problem, role web.Role) (labels []string) {
 	found := problem.Finding{
 		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since, Down: p.Down,
 		Deliveries: p.Deliveries, Delivery: p.Delivery, RetryNow: p.RetryNow, Target: p.Target, Event: p.Event,
-		Batch: p.Batch, Unavailable: p.Unavailable,
+		Batch: p.Batch, Unavailable: p.Unavailable, IsBeyondRepair: p.IsBeyondRepair,
 	}
 	for _, button := range found.Buttons() {
 		if button.For == problem.Everyone || (button.For == problem.Operators) == (role >= web.Operate) {
