@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/feature/owners"
@@ -18,10 +18,10 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// An event's recorded retention governs the events of programs that declare none. A longer one is recorded at once, and a
-// shorter one when no running process declares the recorded one any more. If that keeps events for longer than their
-// service does, absence isn't enough, because its worker may only be down: every running process that knows the event has
-// to ask for the shorter one, or an operator has to end the record.
+// An event's recorded retention governs the events of programs that declare none. A longer one is recorded at once. A shorter
+// one needs every running process that knows the event to ask for it, because one that leaves the setting out may be
+// production, and this one a developer's laptop. A record that keeps events for longer than their service does never ends
+// because its process is absent, since that may only be down.
 
 var noRetention owners.Retention
 
@@ -41,6 +41,7 @@ func (c *comparison) retentionChanges() (all []sqldb.Statement) {
 	if c.isStarting {
 		all = prune.RecordForever(c.store, c.records)
 	}
+	c.disagreement = nil
 	isRecorded := map[string]bool{}
 	for _, fact := range c.records.RetentionsOf(c.service()) {
 		isRecorded[fact.Event] = true
@@ -49,7 +50,7 @@ func (c *comparison) retentionChanges() (all []sqldb.Statement) {
 		}
 	}
 	for event, own := range c.ownRetentions() {
-		if !isRecorded[event] && own != noRetention {
+		if !isRecorded[event] && own != noRetention && c.mayReplace(owners.RetentionFact{Event: event}, own) {
 			name := owners.RetentionName(event, c.records.First(c.service()))
 			fact := declared.Fact{Kind: owners.RetentionKind, Name: name, Service: c.service(), Value: owners.Encode(own)}
 			all = append(all, fact.Add(c.db))
@@ -59,33 +60,37 @@ func (c *comparison) retentionChanges() (all []sqldb.Statement) {
 }
 
 func (c *comparison) mayReplace(recorded owners.RetentionFact, own owners.Retention) bool {
-	isGone := func(retention owners.Retention) bool {
-		digest := retentionDigest(recorded.Event, retention)
+	isGone := func() bool {
+		digest := retentionDigest(recorded.Event, recorded.Retention)
 		return c.isAbandoned(recorded.Fact, digest) || (c.isStandingIn && c.isUndeclared(recorded.Fact, digest))
 	}
+	usual := prune.TimeOf(c.records, c.service())
+	if usual == stored.Forever { // it overrides every record, and the default may follow it
+		usual = store.DefaultKeep
+	}
 	switch {
-	case recorded.Retention == noRetention || (own != noRetention && own.Longest(recorded.Retention) == own):
+	case own == noRetention:
+		return recorded.Keep <= min(usual, store.DefaultKeep) && isGone() // a longer time of the service can end
+	case recorded.Retention == noRetention:
+		return own.Keep >= usual || c.allAgree(recorded.Event, "")
+	case own.Longest(recorded.Retention) == own:
 		return true
-	case recorded.Keep <= min(prune.TimeOf(c.records, c.service()), store.DefaultKeep): // a longer time of the service can end
-		return isGone(recorded.Retention)
-	case own == noRetention || !isGone(recorded.Retention):
-		return false
-	case !isGone(noRetention):
-		c.warnOfLongerRetention(recorded.Event)
-		return false
+	case own.Keep >= usual:
+		return isGone() && c.allAgree(recorded.Event, fmt.Sprintf(", or run `bridge --namespace %s retention %s default --event %s`",
+			c.store.Info().Namespace, c.service(), escape.Shell(recorded.Event)))
 	}
-	return true
+	return isGone() && c.allAgree(recorded.Event, "")
 }
 
-func (c *comparison) warnOfLongerRetention(event string) {
-	if _, hasWarned := sqldb.Remembered[warnedOfRetention](c.db).LoadOrStore(event, true); !hasWarned {
-		c.log.Warn("programs that don't declare this event's retention keep it for longer, until they declare the shorter one too",
-			"event", event, "fix", fmt.Sprintf("bridge --namespace %s retention %s default --event %s",
-				c.store.Info().Namespace, c.service(), escape.Shell(event)))
+// allAgree reports whether no running process knows the event without a retention. Otherwise it sets the disagreement.
+func (c *comparison) allAgree(event, otherWay string) bool {
+	if c.knowsProcesses() && c.affirmed[retentionDigest(event, noRetention)] {
+		c.disagreement = fmt.Errorf("other relays or workers of %s don't declare the Keep or Delete of %s, so the events that "+
+			"are fired without it stay for longer: declare it in all of them%s", c.service(), event, otherWay)
+		return false
 	}
+	return c.knowsProcesses()
 }
-
-type warnedOfRetention struct{ sync.Map } // by event
 
 // ownRetentions has the zero value for the events that the program declares or receives without a retention.
 func (r *Registrar) ownRetentions() map[string]owners.Retention {

@@ -51,7 +51,8 @@ func TestAnEventsLongRetentionOutlastsTheWorkerThatDeclaresIt(t *testing.T) {
 
 		shorter := w.start("shop", w.receiver("mail"), keepsOrders(year, ""))
 		w.wantKeep("shop", 7*year) // the API doesn't ask for it
-		shorter.log.Want(w, 1, "WARN", "retention shop default --event order.placed")
+		time.Sleep(15 * time.Minute)
+		w.wantProblems("retention shop default --event order.placed")
 		w.must(registrar.EndRetention(w.Context(), w.tool, "shop", "order.placed"))
 		w.wantKeep("shop", year)
 		shorter.stop()
@@ -72,10 +73,33 @@ func TestAnEventsShorterRetentionWaitsForTheProcessesWithALongerOne(t *testing.T
 	})
 }
 
+func TestAnEventsFirstRetentionWaitsForTheProcessesWithoutOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		keep time.Duration
+		when waybill.Deletion
+	}{"Keep": {keep: time.Hour}, "Delete": {time.Hour, waybill.WhenSettled}} {
+		t.Run(name, func(t *testing.T) {
+			inTown(t, func(w *town) {
+				production := w.start("shop", w.receiver("mail"))
+				time.Sleep(time.Second)
+				w.start("shop", w.receiver("mail"), keepsOrders(c.keep, c.when))
+				w.wantKeep("shop", 0)
+				w.wantProblems() // this can still be a deploy
+				time.Sleep(15 * time.Minute)
+				w.wantProblems("don't declare the Keep or Delete of order.placed")
+
+				production.stop()
+				w.wantKeep("shop", c.keep)
+				w.wantProblems()
+			})
+		})
+	}
+}
+
 func TestAnEventsRetentionIsLongIfItsServicesTimeIsShorter(t *testing.T) {
 	inTown(t, func(w *town) {
-		w.start("shop", unrelated("api"))
 		worker := w.start("shop", w.receiver("mail"), keepsOrders(14*day, ""))
+		w.start("shop", unrelated("api"))
 		time.Sleep(time.Minute)
 		w.must(prune.Change(w.Context(), w.tool, "shop", 7*day))
 		worker.stop()
