@@ -136,6 +136,25 @@ func TestARenameAndItsRollbackLeaveNothingBehind(t *testing.T) {
 	})
 }
 
+func TestARenameThatOnlyReachedTheAPILeavesNothingBehind(t *testing.T) {
+	inTown(t, func(w *town) {
+		original, renamed := w.posting(waybill.Options{}, "ledger"), w.posting(waybill.Options{}, "books", "ledger")
+		worker := w.start("shop", original)
+		api := w.open("shop", renamed)
+		api.fire(1, 2)
+		time.Sleep(10 * time.Second)
+		w.wantRuns("posted:[1 2]")
+
+		worker.stop()
+		api.fire(3) // this time the deploy goes on
+		w.start("shop", renamed)
+		time.Sleep(time.Minute)
+		api.fire(4)
+		w.wantRuns("posted:[3 4]")
+		w.wantProblems()
+	})
+}
+
 func TestAFormerNameCanBecomeAnotherReceiver(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop", w.receiver("mail")).stop()

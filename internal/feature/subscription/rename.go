@@ -55,6 +55,20 @@ func (s *Subscribers) keysInLine(reg *waybill.Registry, receiver, event string, 
 	return nil
 }
 
+// awaitedBy returns the former name that gets an event while no relay or worker has had the new one, or "". Every release
+// can run it under that name, so a rollback of the program that fires leaves nothing behind.
+func (s *Subscribers) awaitedBy(reg *waybill.Registry, receiver, event string, now time.Time) string {
+	if s.Records.Receiver(receiver) != nil {
+		return ""
+	}
+	if keys := reg.Keys(receiver); len(keys) > 1 {
+		if former := s.oldestInUse(keys, event, now); former != receiver && !s.Records.IsOthers(former, reg.Service()) {
+			return former
+		}
+	}
+	return ""
+}
+
 // chooseNames gives each row of an ordered receiver the name for its key.
 func (b *Batch) chooseNames(ctx context.Context, tables Writer, rows []Delivery) error {
 	if !b.rules.Ordered || len(b.replay.Keys) == 1 {
