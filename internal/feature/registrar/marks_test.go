@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
+	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -309,6 +310,23 @@ func TestACancelReachesAnEventThatWaitsForItsFirstReceiver(t *testing.T) {
 		}
 		w.start("shop", w.receiver("mail"), w.receiver("sms"))
 		w.wantRuns("shop/mail:[3] shop/sms:[2 3]")
+	})
+}
+
+func TestCancellingABatchReachesTheMembersThatWaitForTheirFirstReceiver(t *testing.T) {
+	inTown(t, func(w *town) {
+		api := w.open("shop")
+		for n := 1; n <= 3; n++ {
+			api.startBatch(placed{"acme", n})
+		}
+		cancelled, _, undo, err := selection.Cancel(w.Context(), w.tool, store.Filter{Batch: 1}, ops.Action{})
+		if cancelled != 1 || undo != "" || err != nil {
+			w.Fatalf("cancelled %d, with the undo %q: %v", cancelled, undo, err)
+		}
+		_, err = ops.CancelBatch(w.Context(), w.tool, 2, ops.Action{})
+		w.must(err)
+		w.start("shop", w.receiver("mail"))
+		w.wantRuns("shop/mail:[3]")
 	})
 }
 

@@ -39,14 +39,23 @@ func (t Table) Cancel(ctx context.Context, events []int64, receiver string) (can
 	return cancelled, nil
 }
 
-// HasMarks reports whether Cancel has anything to do.
-func (t Table) HasMarks(ctx context.Context, events []int64) (bool, error) {
+// Marked returns the marked ones among some events, or among the members of a batch. If it gets both, both have to match.
+func (t Table) Marked(ctx context.Context, events []int64, batch int64) (marked []int64, err error) {
 	for some := range slices.Chunk(events, rowsAtOnce) {
-		if marks, err := t.marksOf(ctx, some); len(marks) > 0 || err != nil {
-			return err == nil, err
+		marks, err := t.marksOf(ctx, some)
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range marks {
+			marked = append(marked, m.event)
 		}
 	}
-	return false, nil
+	if batch == 0 || (events != nil && marked == nil) {
+		return marked, nil
+	}
+	members, err := sqldb.Find(ctx, t.db, "find the members that wait for a first receiver", scan.One[int64], t.sql.ofBatch,
+		named.Args{"batch": batch})
+	return slices.DeleteFunc(members, func(id int64) bool { return events != nil && !slices.Contains(marked, id) }), err
 }
 
 type givenMark struct {

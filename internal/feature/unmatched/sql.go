@@ -28,6 +28,7 @@ type statements struct {
 	makeOld     string // @name, @service
 	ofEvents    string // returns a row for the events @ids
 	marksOf     string // returns the event and given_to of the marks of the events @ids
+	ofBatch     string // returns the marked members of a @batch
 	isReported  string // is a condition for an event e
 
 	// These are for the unmatched events in table missed: up to @limit of them, and those with the @ids.
@@ -123,7 +124,10 @@ SELECT id, @receiver` + d.text + `, 'removed', name, COALESCE(service, ''), reco
 SELECT event_id, receiver, name, service, ` + isReported + `,
        (SELECT keep_seconds FROM ` + d.prefix + `event WHERE id = m.event_id) IS NOT NULL
   FROM ` + d.byEvent + ` WHERE event_id ` + d.inIDs,
-		marksOf:    `SELECT event_id, given_to FROM ` + d.byEvent + ` WHERE event_id ` + d.inIDs + ` AND receiver = ''`,
+		marksOf: `SELECT event_id, given_to FROM ` + d.byEvent + ` WHERE event_id ` + d.inIDs + ` AND receiver = ''`,
+		ofBatch: `
+SELECT event_id FROM ` + d.prefix + `batch_member AS b
+ WHERE batch_id = @batch` + d.bigint + ` AND (SELECT 1 FROM ` + d.byEvent + ` WHERE event_id = b.event_id AND receiver = '') IS NOT NULL`,
 		isReported: `((SELECT 1 FROM ` + d.byEvent + ` WHERE event_id = e.id AND ` + isReported + ` LIMIT 1) IS NOT NULL)`,
 
 		found: `SELECT event_id` + found + limit,

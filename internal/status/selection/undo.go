@@ -43,7 +43,13 @@ func Cancel(
 	id = now.UTC().Format(cancelIDLayout)
 	cancelled, busy, err = ops.Cancel(waybill.WithCorrelation(ctx, id), st, filter, action)
 	if action.DryRun || filter.Status == waybill.Failed || cancelled <= dismissed {
-		id = ""
+		return cancelled, busy, "", err
+	}
+	if filter.Events != nil || filter.Batch != 0 { // events that were waiting for their first receiver leave nothing to retry
+		ended := store.Filter{Events: filter.Events, Batch: filter.Batch, Status: waybill.Cancelled, SettledSince: now, Limit: 1}
+		if found, failed := st.Deliveries(ctx, ended); failed == nil && len(found) == 0 {
+			id = ""
+		}
 	}
 	return cancelled, busy, id, err
 }
