@@ -5,11 +5,21 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/declared"
 )
 
 // ParkedName returns where a service's work for a receiver waits while the name belongs to another service.
 func (r *Records) ParkedName(name, service string) string {
 	return stored.OfService(name, r.First(service))
+}
+
+// MovedKind records that an operator has taken a receiver's name away from a service. The name is its ParkedName there.
+const MovedKind declared.Kind = "moved"
+
+// ParksCopies reports whether a service has handed a receiver over to a subscriber, which then gets the events that it parks.
+func (r *Records) ParksCopies(name, service string) bool {
+	_, hasMoved := r.Fact(MovedKind, r.ParkedName(name, service))
+	return hasMoved && r.IsOthers(name, service) && r.Receiver(name).Subscribes
 }
 
 // Parks reports whether a service's work for a receiver has to be kept from its owner.

@@ -51,11 +51,14 @@ func (h *HandOver) Receiver(ctx context.Context, name, to string) error {
 			return err
 		}
 	}
-	if stored.AsynqQueue(name) != "" && !h.Records.Same(fact.Service, to) {
+	switch former := h.Records.ParkedName(name, fact.Service); {
+	case h.Records.Same(fact.Service, to):
+	case stored.AsynqQueue(name) != "":
 		// The tasks move too. So neither service may take them for another's, as it would after a first start.
-		former := h.Records.ParkedName(name, fact.Service)
 		changes = append(changes, declared.Fact{Kind: fact.Kind, Name: former, Service: fact.Service, Value: "{}"}.Add(h.DB))
 		declaration.Added = time.Time{}
+	default:
+		changes = append(changes, declared.Fact{Kind: owners.MovedKind, Name: former, Service: fact.Service}.Add(h.DB))
 	}
 	fact.Service, fact.Value = to, owners.Encode(declaration)
 	if err := owners.Write(ctx, h.DB, append(changes, fact.Set(h.DB))...); err != nil {

@@ -58,6 +58,24 @@ func TestAHandOverUnderLoadRunsEachEventOnce(t *testing.T) {
 	}
 }
 
+func TestAfterAMoveToASubscriberTheStatusAdvisesDiscardingTheCopies(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("shop", w.receiver("mail")).stop()
+		w.start("billing", w.receiver("mail", waybill.Options{Subscribe: true}))
+		w.handOver(ops.HandOverRequest{Receiver: "mail", To: "billing"}, 0)
+		w.open("shop", w.receiver("mail")).fire(1, 2)
+		w.wantRuns("billing/mail:[1 2]")
+		time.Sleep(5 * time.Minute)
+		w.wantProblems("discard the copies")
+
+		_, err := ops.Unsubscribe(w.Context(), w.tool, "mail@shop", ops.Action{})
+		w.must(err)
+		w.open("shop").fire(3)
+		w.wantRuns("billing/mail:[3]")
+		w.wantProblems()
+	})
+}
+
 func TestARenamedServiceGetsItsNewEventsAtOnce(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop", w.receiver("mail")).stop()

@@ -92,6 +92,11 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 					"To pass them on right away:", passOn}
 			}
 		}
+		if len(found[i].Receivers) > 0 && s.Owners.ParksCopies(c.Name, c.Service) {
+			found[i].Details = []string{"It has moved to " + c.Owner + ", which subscribes to these events, so the waiting ones are copies."}
+			found[i].Otherwise = "If it is another receiver with the same name, rename it and run `" + c.MoveTo("NEW_NAME") + "`"
+			found[i].Remedy = Remedy{"Delete it in " + c.Service + ", and then discard the copies:", unsubscribe(found[i].Receivers[0])}
+		}
 		if !s.Owners.StillCollides(c) { // a transaction was open during the hand-over
 			found[i].What = "work for the " + noun + " " + name + " is still waiting from before its hand-over"
 			found[i].Details, found[i].Otherwise, found[i].Remedy.Advice = nil, "", "Repeat the hand-over:"

@@ -63,9 +63,6 @@ func whatIfDeleted(s *read.State, known *subscription.Subscribers, key string) s
 			"or with release 0.15.0 run `%[3]s`", key, records.Linked(key)[i], unsubscribe(key))
 	}
 	text := "If you have deleted " + key + " on purpose, "
-	if own == nil { // only a program that fires has had the name, so nothing says what it has replaced
-		text = fmt.Sprintf("If a rollback has undone its Rename, add Rename(%q, OLD_NAME), or the old name never gets these events. ", key) + text
-	}
 	if _, _, hasActed := records.Removal(key); !hasActed && own != nil && !own.Parked {
 		text += fmt.Sprintf("add Remove(%q) to its program (removed: in a receivers file), or ", key)
 	}
