@@ -2,10 +2,12 @@ package problem
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
@@ -16,9 +18,9 @@ const DifferentReceivers Kind = "different_receivers"
 
 var differentReceiversKind = definition{
 	Kind: DifferentReceivers,
-	Meaning: "Some workers don't declare a receiver and are delaying its deliveries. Waybill allows 10 minutes for a " +
-		"deployment before it reports this.",
-	Remedy: always("Give each service its own lane, and run the same release on all of a lane's workers. "+
+	Meaning: "Workers are getting messages for a receiver that they don't declare, which delays its deliveries. If it " +
+		"belongs to their own service, Waybill allows 10 minutes for a deployment before it reports this.",
+	Remedy: always("Give each program its own lane, and run the same release on all of a lane's workers. "+
 		"To list the processes:", command.Processes),
 }
 
@@ -49,6 +51,43 @@ func lacking(s *read.State, r *read.Receiver) []store.Process {
 			s.Age(clock.Latest(p.StartedAt, first.StartedAt)) < read.DeploymentTime
 		return !declares(p) && !isDeployment
 	})
+}
+
+// sharedQueues finds services whose workers take each other's messages. That is never a deployment, so it doesn't wait for
+// any harm. The same lane alone proves nothing, because each service can have its own queue server.
+func sharedQueues(s *read.State, open []*read.Receiver) (found []Finding) {
+	services, receivers := map[string][]string{}, map[string][]string{} // by lane
+	for _, p := range s.Processes {
+		report := s.Reports[p.ID]
+		for _, key := range report.Undeclared {
+			// A worker that declares another service's name has the problem NameTaken.
+			if report.Service == "" || !s.Owners.IsOthers(key, report.Service) || slices.Contains(p.Receivers, key) || stored.OfOutbox(key) {
+				continue
+			}
+			if owner := s.Owners.Receiver(key); slices.Contains(p.Lanes, owner.Lane) {
+				services[owner.Lane] = append(services[owner.Lane], owner.Service, report.Service)
+				receivers[owner.Lane] = append(receivers[owner.Lane], key)
+			}
+		}
+	}
+	for _, lane := range slices.Sorted(maps.Keys(services)) {
+		names := read.SortedSet(services[lane])
+		moving := names[len(names)-1]
+		queue := s.Namespace + "-" + moving + "-" + lane
+		heldUp := read.Where(open, func(r *read.Receiver) bool { return slices.Contains(receivers[lane], r.Key) && isHeldUp(s, r) })
+		found = append(found, Finding{
+			Kind: DifferentReceivers, Lane: lane, Receivers: read.SortedSet(receivers[lane]), Explains: read.KeysOf(heldUp),
+			What: fmt.Sprintf("the services %s share the queue of lane %s, so their workers take each other's messages",
+				phrase.List(names), lane),
+			Remedy: Remedy{
+				Advice: fmt.Sprintf("That delays deliveries, but doesn't lose any. Give %[1]s its own queue, by adding "+
+					"`reg.AddLane(%[2]q, waybill.LaneOptions{Queue: %[3]q})` to its declarations, or `lanes: {%[2]s: {queue: %[3]s}}` "+
+					"to its receivers file. After that deploy, check that the problem clears:", moving, lane, queue),
+				Command: command.WatchStatus,
+			},
+		})
+	}
+	return found
 }
 
 // sharedLanes finds deliveries that are held up, because their messages go to workers without their receiver.

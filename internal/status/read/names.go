@@ -25,7 +25,7 @@ type Names struct {
 	Registry *waybill.Registry
 	Renames  Renames
 
-	namespace     string
+	Namespace     string
 	processes     []store.Process             // the most reliable first
 	subscriptions []subscription.Subscription // can be nil
 	pauses        []store.Pause               // can be nil
@@ -51,12 +51,12 @@ func NamesOf(ctx context.Context, st store.Store) (*Names, error) {
 	registry := st.Info().Registry
 	return &Names{
 		Registry: registry, Renames: renamesOf(registry, processes),
-		namespace: st.Info().Namespace, processes: processes, subscriptions: subscriptions, pauses: pauses,
+		Namespace: st.Info().Namespace, processes: processes, subscriptions: subscriptions, pauses: pauses,
 	}, nil
 }
 
 // Advise makes the commands in a text apply to this store, wherever they are pasted.
-func (n *Names) Advise(text string) string { return command.In(n.namespace, text) }
+func (n *Names) Advise(text string) string { return command.In(n.Namespace, text) }
 
 // Subscriptions returns none if the role may not read them.
 func Subscriptions(ctx context.Context, st store.Store) ([]subscription.Subscription, error) {

@@ -94,7 +94,7 @@ func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
 	o.addProcesses(processes)
 	registry := st.Info().Registry
 	o.Names = Names{
-		Registry: registry, Renames: renamesOf(registry, processes), namespace: st.Info().Namespace,
+		Registry: registry, Renames: renamesOf(registry, processes), Namespace: st.Info().Namespace,
 		processes: slices.Concat(o.Processes, o.Lost), // a killed relay has reported the lanes too
 	}
 	o.addPauses(pauses)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/store"
 )
@@ -43,7 +44,43 @@ func (s *shop) holdUp(beside ...declaration) {
 	})
 }
 
-func TestServicesShareALane(t *testing.T) {
+func TestTwoServicesOnOneQueueAreReportedAtOnce(t *testing.T) {
+	onEachStore(t, func(s *shop) {
+		s.queue = local.New()
+		mail, invoice := s.receiver("mail", "placed", inLane("default")), s.receiver("invoice", "paid", inLane("default"))
+		billing := waybill.NewRegistry("billing")
+		invoice(billing)
+		stopBilling := s.serve(s.db.Open(billing), bridge.Options{Poll: 200 * time.Millisecond})
+		api, stop := s.start(mail)
+		names := func(prefix string) (all []string) {
+			for n := range 40 {
+				all = append(all, fmt.Sprint(prefix, n))
+			}
+			return all
+		}
+		round := 0
+		poll.Until(s, "the status reports the queue", func() bool {
+			round++
+			s.fire(api, "placed", names(fmt.Sprint("a", round, "-"))...)
+			return s.problems() != ""
+		})
+		s.wantProblem("the services billing and shop share the queue of lane default",
+			`reg.AddLane("default", waybill.LaneOptions{Queue: "`+s.db.Namespace+`-shop-default"})`)
+
+		stop()
+		api, _ = s.start(mail, func(reg *waybill.Registry) {
+			reg.AddLane("default", waybill.LaneOptions{Queue: s.db.Namespace + "-shop-default"})
+		})
+		poll.Until(s, "the first events have run", func() bool { return s.db.Count("delivery") == 0 })
+		stopBilling() // it would report the earlier messages for another minute
+		s.serve(s.db.Open(billing), bridge.Options{Poll: 200 * time.Millisecond})
+		s.fire(api, "placed", names("b")...)
+		poll.Until(s, "the later events have run", func() bool { return s.db.Count("delivery") == 0 })
+		s.wantHealthy()
+	})
+}
+
+func TestProgramsShareALane(t *testing.T) {
 	onEachStore(t, func(s *shop) {
 		s.queue = local.New()
 		_, stop := s.start(s.receiver("mail", "placed", inLane("shared")))
