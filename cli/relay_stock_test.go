@@ -36,9 +36,9 @@ func TestAStockRelaySaysWhyItCannotStart(t *testing.T) {
 			stock.fails(status, []string{want}, strings.Fields("relay "+args)...)
 		}
 		refuses(2, "--lane mail", "no receivers are declared: set --service")
-		refuses(2, "--service shop --all-lanes", "hasn't recorded any receivers: start one of its workers first")
+		refuses(1, "--service shop --all-lanes", "hasn't recorded any receivers: start one of its workers first")
 		shop.succeeds("relay", "--once", "--lane", "mail")
-		refuses(2, "--service shop", `hasn't recorded the lane "default": start one of its workers first, or use one of mail`)
+		refuses(1, "--service shop", `hasn't recorded the lane "default": start one of its workers first, or use one of mail`)
 		refuses(2, "--service shop --all-lanes --once", "--once and --passes need the receivers' code")
 		refuses(2, "--service shop --all-lanes --backend local:", "local: needs the receivers' code")
 		refuses(2, "--service shop --all-lanes --keep 1h", "remove --keep")
@@ -51,6 +51,9 @@ func TestReplayAndSizeWithoutTheReceivers(t *testing.T) {
 		stock, shop := stockAndShop(t)
 		shop.fire(200)
 		shop.succeeds("relay", "--once", "--lane", "mail", "--backend", "local:")
+		_, stop := stock.start("relay", "--service", "shop", "--lane", "mail")
+		defer stop()
+		time.Sleep(time.Second)
 
 		var report struct {
 			Receivers []struct {

@@ -2279,6 +2279,11 @@ components:
                   type: array
                   items:
                       type: string
+              deputy_for:
+                  description: DeputyFor are the lanes in which the worker does what a stock relay can't. It then also reports its schedules.
+                  type: array
+                  items:
+                      type: string
               down:
                   description: why the queue does not work
                   type: string
@@ -2433,6 +2438,9 @@ components:
               stalled:
                   description: messages wait and no worker takes any
                   type: boolean
+              stock_for:
+                  description: StockFor is the service of a relay that runs without its code. Such a relay has no Service, and declares nothing.
+                  type: string
               trials:
                   $ref: '#/components/schemas/store.Trials'
                   description: Trials is set if the worker has the option Quarantine.

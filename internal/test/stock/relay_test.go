@@ -203,14 +203,12 @@ func TestAStockRelayDeclaresAndLacksNothing(t *testing.T) {
 		s.db.Keep = time.Minute
 		s.worker(s.on("receipt", inMail), func(reg *waybill.Registry) { reg.Remove("ledger") })
 		s.db.Keep = 0
-		time.Sleep(200 * time.Second)
-		if !read().IsRemoved("ledger") {
-			s.Error("the relay has kept a receiver from being removed")
-		}
+		time.Sleep(50 * time.Second)
+		s.wantProblems("removed") // the relay hasn't kept it from being removed
+		time.Sleep(150 * time.Second)
 		if keep := prune.TimeOf(read(), "shop"); keep != time.Minute {
 			s.Errorf("the service keeps its events for %s, want the workers' minute", keep)
 		}
-		s.wantProblems("removed")
 		s.fire(2)
 		time.Sleep(150 * time.Second)
 		if events, err := s.api.Events(s.Context(), store.EventFilter{Name: "order.placed", After: 1}); len(events) > 0 || err != nil {

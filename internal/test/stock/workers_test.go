@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/soak"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
@@ -70,9 +71,10 @@ func (*roundTrips) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndDa
 func (*roundTrips) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
 func (*roundTrips) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
 
-func TestThirtyWorkersCostLessThanThirtyRelays(t *testing.T) {
+func TestAFleetOfWorkersCostsLessThanOneOfRelays(t *testing.T) {
 	bubble.Slow(t)
 	t.Parallel()
+	size := soak.Size(6, 30)
 	measure := func(isStock bool) (idle, busy int64) {
 		bubble.Test(t, func(t *testing.T) {
 			db, trips := stores.Postgres(t, stores.Options{Shared: true}), new(roundTrips)
@@ -81,10 +83,10 @@ func TestThirtyWorkersCostLessThanThirtyRelays(t *testing.T) {
 			db.Connect(config)
 			s := newShop(t, db)
 			parts := []part{s.on("ledger", inOrder), s.everyMinute}
-			for range 30 {
+			for range size {
 				s.worker(parts...)
 			}
-			for i := 0; i < 30 && !isStock; i++ {
+			for i := 0; i < size && !isStock; i++ {
 				s.relayWithCode(parts...)
 			}
 			if isStock {
