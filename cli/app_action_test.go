@@ -120,7 +120,9 @@ $ bridge replay --receiver audit 1
 replayed: 0
 event 1: delivery 11: Not delivered to audit yet: no relay is running for the lane default
 $ bridge replay --receiver crm
-bridge: replay: receiver "crm" is not declared in this program: correct the name, add its file with --receivers, or use the program that declares it in Go
+replayed: 0
+$ bridge replay --receiver cmr
+bridge: replay: receiver "cmr" is not declared in this program: correct the name, add its file with --receivers, or use the program that declares it in Go
 exit status 1
 `)
 	})

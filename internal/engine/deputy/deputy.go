@@ -124,14 +124,12 @@ func (d *Deputy) serve(ctx context.Context, lanes map[string]bool) {
 	if len(lanes) > 0 {
 		next = startWork(ctx, d.Store, d.Log, lanes)
 	}
-	if d.work.Store(next); ctx.Err() != nil {
-		return
-	}
+	d.work.Store(next)
 	heartbeat.Soon(d.Store)
 	if last == nil {
 		d.Log.Info("a stock relay is running, so this worker computes keys and targets, and fires schedules",
 			"lanes", slices.Sorted(maps.Keys(lanes)))
-	} else if next == nil {
+	} else if next == nil && ctx.Err() == nil {
 		d.Log.Info("a relay with the program's code has taken over keys, targets and schedules")
 	}
 }
@@ -195,11 +193,11 @@ func (f fleet) lacksDeputy(lane string) bool {
 	})
 }
 
-// olderDeputies counts the workers of a lane that have the same receivers as the one with that id, and started before it.
+// olderDeputies counts those of a lane that have the same receivers as the worker with that id, and started before it.
 func (f fleet) olderDeputies(id, lane string) (older int) {
 	at := slices.IndexFunc(f, func(p store.Process) bool { return p.ID == id })
 	for _, p := range f {
-		if at >= 0 && p.Kind == "worker" && p.Queue.Accepts != nil && slices.Contains(p.Lanes, lane) && p.Digest == f[at].Digest &&
+		if at >= 0 && slices.Contains(p.Queue.DeputyFor, lane) && p.Digest == f[at].Digest &&
 			cmp.Or(p.StartedAt.Compare(f[at].StartedAt), cmp.Compare(p.ID, id)) < 0 {
 			older++
 		}

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -139,6 +140,9 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	if len(s.Registry.Receivers("")) == 0 && !l.ofOutbox {
 		program = "The command below needs your receivers file. If your receivers are written in Go, start your own program instead."
 	}
+	if l.role == read.Relay && len(s.Processes) > 0 {
+		program = cmp.Or(aboutStockRelay(s, keys), program)
+	}
 	since, deliveries, wait := wait(s, waiting...)
 	return Finding{
 		Kind: l.kind, Receivers: keys, Explains: keys, Lane: single(lanes), Since: since, Deliveries: deliveries,
@@ -146,6 +150,21 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 		Details: []string{last, standby, queueError(s, lanes...), consumer, program},
 		Remedy:  remedy, Otherwise: otherwise,
 	}
+}
+
+// aboutStockRelay says why a running stock relay doesn't serve one of the receivers, or that one could.
+func aboutStockRelay(s *read.State, keys []string) string {
+	for _, relay := range read.Where(s.Processes, read.IsStock) {
+		for _, r := range s.Owners.WithoutSettings(relay.Queue.StockFor) {
+			if slices.Contains(keys, r.Name) {
+				return "A stock relay can't serve " + r.Name + " until you upgrade its workers, because only release 0.15.0 has recorded it."
+			}
+		}
+	}
+	if r := s.Owners.Receiver(keys[0]); r != nil && s.Registry.Receiver(r.Name) == nil && s.Owners.Declaring(s.Registry, r.Name) != nil {
+		return "The installed bridge can be the relay, if you give it --service " + r.Service + "."
+	}
+	return ""
 }
 
 // lastOf names the process that served the lanes until it was killed, if there is one.
@@ -201,7 +220,8 @@ func absentSubscribers(s *read.State, open []*read.Receiver) []Finding {
 	keys := read.KeysOf(waiting)
 	return []Finding{ifDeleted(s, Finding{
 		Kind: NoRelay, Receivers: keys, Explains: keys, Since: since, Deliveries: deliveries,
-		What: phrase.NoRelayFor(keys...) + ": " + waitText(s, since, deliveries),
+		What:    phrase.NoRelayFor(keys...) + ": " + waitText(s, since, deliveries),
+		Details: []string{aboutStockRelay(s, keys)},
 		Remedy: Remedy{
 			Advice:  "Start a relay in the receiver's program, which then gets these events. To list the subscriptions:",
 			Command: command.Subscriptions,

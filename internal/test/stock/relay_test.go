@@ -3,6 +3,7 @@ package stock
 import (
 	"context"
 	"database/sql"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -172,14 +173,20 @@ func TestAStockRelayLeavesAloneWhatOnlyTheLastReleaseHasRecorded(t *testing.T) {
 		_, err := s.db.Open(s.program(parts...)).FireAll(s.Context(), order{"acme", 1})
 		s.must(err)
 		s.stockRelay("mail")
-		time.Sleep(10 * time.Second)
-		if s.db.Count("delivery WHERE status = 'claimed'") != 1 || s.db.Count("delivery WHERE status = 'pending' AND receiver = 'ledger'") != 1 {
-			s.Error("want only the delivery of receipt to be claimed")
+		s.worker(parts[0])
+		s.fire(2)
+		time.Sleep(40 * time.Second)
+		if text := fmt.Sprint(s.status().Problems); !strings.Contains(text, "can't serve ledger until you upgrade its workers") {
+			s.Errorf("the status has the problems %s", text)
 		}
+		if s.db.Count("delivery WHERE status = 'pending' AND receiver = 'ledger'") != 1 {
+			s.Error("the delivery of ledger has been claimed")
+		}
+		s.wantRuns("receipt", "1", "2")
 		s.lines.Want(s, 1, "only release 0.15.0 has recorded this receiver", "receiver=ledger")
 		s.worker(parts...)
-		time.Sleep(10 * time.Second)
-		s.wantRuns("ledger", "acme1")
+		time.Sleep(time.Minute)
+		s.wantRuns("ledger", "acme1", "acme2")
 	})
 }
 
