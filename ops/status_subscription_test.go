@@ -80,7 +80,8 @@ func (p *twoPrograms) wantProblems(want ...string) {
 	equal(p, "problems", problemsOf(p.T, p.tool), want)
 }
 
-const startBilling = "\nWhile billing is missing, its events can't be pruned.\nIf you have deleted billing on purpose, " +
+const startBilling = "\nThe installed bridge can be the relay, if you give it --service shop." +
+	"\nWhile billing is missing, its events can't be pruned.\nIf you have deleted billing on purpose, " +
 	`add Remove("billing") to its program (removed: in a receivers file), or run ` + "`bridge --namespace waybill remove billing`. " +
 	"Otherwise, start a relay in the receiver's program, which then gets these events. To list the subscriptions: " +
 	"$ bridge --namespace waybill subscriptions"

@@ -106,12 +106,15 @@ func TestLoops(t *testing.T) {
 		loops.Polled("mail")
 		time.Sleep(100 * time.Second)
 		loops.Polled("default")
-		if err := loops.Live(time.Second); err != nil {
+		if err := loops.Live(time.Second, "default", "mail"); err != nil {
 			t.Errorf("after 100 s: %v", err)
 		}
 		time.Sleep(100 * time.Second)
-		if err := loops.Live(time.Second); err == nil || !strings.Contains(err.Error(), "lane mail") {
+		if err := loops.Live(time.Second, "default", "mail"); err == nil || !strings.Contains(err.Error(), "lane mail") {
 			t.Errorf("after 200 s without a poll of lane mail: %v", err)
+		}
+		if err := loops.Live(time.Second, "default"); err != nil {
+			t.Errorf("after a stock relay has stopped serving lane mail: %v", err)
 		}
 	})
 }

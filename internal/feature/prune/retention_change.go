@@ -177,12 +177,12 @@ func Change(ctx context.Context, st store.Store, service string, keep time.Durat
 		return err
 	}
 	running = ofService(running, service)
-	if slices.ContainsFunc(running, func(p store.Process) bool {
+	if i := slices.IndexFunc(running, func(p store.Process) bool {
 		own := KeepOf(*p.Queue)
 		recordsIt := p.Kind == "relay" || p.Queue.DeputyFor != nil
 		return recordsIt && own != keep && (own > cmp.Or(keep, store.DefaultKeep) || allAskFor(running, own))
-	}) {
-		return input.Errorf("a running relay or worker of %s has a different --keep: restart it with the new time instead", service)
+	}); i >= 0 {
+		return input.Errorf("a running %s of %s has a different --keep: restart it with the new time instead", running[i].Kind, service)
 	}
 	db := st.Tables()
 	forget := func(kind declared.Kind) sqldb.Statement {

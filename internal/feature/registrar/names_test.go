@@ -193,7 +193,7 @@ func TestARelayThatRunsOnceOnlyReplacesWhatNobodyDeclares(t *testing.T) {
 		service := w.start("shop", w.receiver("mail", waybill.Options{OnFailure: "mail.failed"}), forgets)
 		for _, options := range []waybill.Options{{}, {OnFailure: "other"}} {
 			once(w.receiver("mail", options))
-			w.wantCount(recorded, 2)
+			w.wantCount(recorded, 3) // the receiver, its settings and the retention
 		}
 		service.stop()
 		w.insert(1)

@@ -35,7 +35,9 @@ func (c *comparison) settingsChanges() (all []sqldb.Statement) {
 			continue
 		}
 		isWeaker := flow.Declared(new(recorded.Receiver())).IsStricter(flow.Declared(c.store.Info().Registry.Receiver(key)))
-		if (c.isStarting && !isWeaker) || c.isAbandoned(recorded.Fact, digest(key, "settings", recorded.Value)) {
+		theirs := digest(key, "settings", recorded.Value)
+		isNewer := !isWeaker && (c.isStarting || (c.isStandingIn && c.isUndeclared(recorded.Fact, theirs)))
+		if isNewer || c.isAbandoned(recorded.Fact, theirs) {
 			all = append(all, recorded.Update(c.db, own))
 		}
 	}
