@@ -32,7 +32,12 @@ type RetentionFact struct {
 	declared.Fact
 	Retention
 	Event string
+	// Was is the retention that has ended because no running process declared it. Its worker may only have been restarting.
+	Was Retention
 }
+
+// Ended returns the value of a fact whose retention has ended in that way.
+func (f RetentionFact) Ended() string { return `{"was":` + Encode(f.Retention) + `}` }
 
 // RetentionsOf returns the retentions that a service has recorded. An event can have one for each of the service's names.
 func (r *Records) RetentionsOf(service string) (all []RetentionFact) {
@@ -40,7 +45,12 @@ func (r *Records) RetentionsOf(service string) (all []RetentionFact) {
 		if fact.Kind == RetentionKind && r.Same(fact.Service, service) {
 			one := RetentionFact{Fact: fact}
 			one.Event, _ = stored.ServiceIn(fact.Name)
-			_ = json.Unmarshal([]byte(fact.Value), &one.Retention)
+			var value struct {
+				Retention
+				Was Retention `json:"was"`
+			}
+			_ = json.Unmarshal([]byte(fact.Value), &value)
+			one.Retention, one.Was = value.Retention, value.Was
 			all = append(all, one)
 		}
 	}

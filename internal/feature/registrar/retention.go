@@ -46,7 +46,11 @@ func (c *comparison) retentionChanges() (all []sqldb.Statement) {
 	for _, fact := range c.records.RetentionsOf(c.service()) {
 		isRecorded[fact.Event] = true
 		if own, isKnown := c.ownRetentions()[fact.Event]; isKnown && own != fact.Retention && c.mayReplace(fact, own) {
-			all = append(all, fact.Update(c.db, owners.Encode(own)))
+			value := owners.Encode(own)
+			if own == noRetention {
+				value = fact.Ended()
+			}
+			all = append(all, fact.Update(c.db, value))
 		}
 	}
 	for event, own := range c.ownRetentions() {
@@ -72,7 +76,7 @@ func (c *comparison) mayReplace(recorded owners.RetentionFact, own owners.Retent
 	case own == noRetention:
 		return recorded.Keep <= min(usual, store.DefaultKeep) && isGone() // a longer time of the service can end
 	case recorded.Retention == noRetention:
-		return own.Keep >= usual || c.allAgree(recorded.Event, "")
+		return own.Keep >= usual || own == recorded.Was || c.allAgree(recorded.Event, "")
 	case own.Longest(recorded.Retention) == own:
 		return true
 	case own.Keep >= usual:

@@ -96,6 +96,18 @@ func TestAnEventsFirstRetentionWaitsForTheProcessesWithoutOne(t *testing.T) {
 	}
 }
 
+func TestAShortRetentionComesBackWithItsWorker(t *testing.T) {
+	inTown(t, func(w *town) {
+		deletes := keepsOrders(time.Hour, waybill.WhenSettled)
+		worker := w.start("shop", w.receiver("mail"), deletes)
+		w.start("shop", unrelated("api"))
+		worker.stop()
+		w.wantKeep("shop", 0)
+		w.start("shop", w.receiver("mail"), deletes)
+		w.wantKeep("shop", time.Hour)
+	})
+}
+
 func TestAnEventsRetentionIsLongIfItsServicesTimeIsShorter(t *testing.T) {
 	inTown(t, func(w *town) {
 		worker := w.start("shop", w.receiver("mail"), keepsOrders(14*day, ""))
