@@ -38,8 +38,8 @@ type HandOverRequest struct {
 // HandOver changes which service a name belongs to, and returns how many waiting events and tasks it has passed on. Running
 // processes follow within half a minute. You can repeat it, for example if a transaction was open at the time.
 //
-// If you have mistyped As, repeat the request with the right name. If a service's waiting tasks are meant for the owner of
-// their queue, set As to that queue's own name.
+// If you have mistyped As, repeat the request with the right name. If a service's waiting work is meant for the owner of the
+// receiver or queue, set As to that same name. Events that the owner has already got don't run again.
 //
 // If only an API has had a service's new name so far, the renaming picks up its events of the past day. Repeat it
 // before you deploy the workers, in case a transaction was open. If the service's RabbitMQ messages have a receiver

@@ -16,10 +16,10 @@ func (r *Records) ParkedName(name, service string) string {
 // MovedKind records that an operator has taken a receiver's name away from a service. The name is its ParkedName there.
 const MovedKind declared.Kind = "moved"
 
-// ParksCopies reports whether a service has handed a receiver over to a subscriber, which then gets the events that it parks.
-func (r *Records) ParksCopies(name, service string) bool {
+// HasMoved reports whether a receiver belongs to another service because this one has handed it over.
+func (r *Records) HasMoved(name, service string) bool {
 	_, hasMoved := r.Fact(MovedKind, r.ParkedName(name, service))
-	return hasMoved && r.IsOthers(name, service) && r.Receiver(name).Subscribes
+	return hasMoved && r.IsOthers(name, service)
 }
 
 // Parks reports whether a service's work for a receiver has to be kept from its owner.

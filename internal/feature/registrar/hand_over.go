@@ -70,7 +70,7 @@ func (h *HandOver) Receiver(ctx context.Context, name, to string) error {
 // NewName gives a service's parked rows to the receiver that replaces the one with the taken name. If that isn't deployed
 // yet, it is recorded, so that later events wait in line behind those rows.
 //
-// If newName is the same queue, the service's tasks go to the owner of that queue.
+// If newName is the same name, the rows go to its owner instead, except for events that the owner has already got.
 func (h *HandOver) NewName(ctx context.Context, name, service, newName string) error {
 	current, err := h.owner(name)
 	if err != nil {
@@ -78,9 +78,12 @@ func (h *HandOver) NewName(ctx context.Context, name, service, newName string) e
 	}
 	parked, isQueue := h.Records.ParkedName(name, service), stored.AsynqQueue(name) != ""
 	switch target := h.Records.Receiver(newName); {
-	case isQueue && newName == name: // a service that only enqueues has no records
+	case newName == name: // a service that only fires or enqueues has no records
 		if err := owners.Write(ctx, h.DB, h.forget(parked)...); err != nil {
 			return err
+		}
+		if !isQueue {
+			return h.move(ctx, unpark(parked, name))
 		}
 		return h.move(ctx, unparkTasks(parked, current))
 	case !slices.Contains(h.Records.Services(), service):

@@ -58,20 +58,24 @@ func TestAHandOverUnderLoadRunsEachEventOnce(t *testing.T) {
 	}
 }
 
-func TestAfterAMoveToASubscriberTheStatusAdvisesDiscardingTheCopies(t *testing.T) {
+func TestAfterAMoveTheAdviceRunsEachEventOfTheFormerOwnerOnce(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop", w.receiver("mail")).stop()
-		w.start("billing", w.receiver("mail", waybill.Options{Subscribe: true}))
+		billing := w.start("billing", w.receiver("mail"))
 		w.handOver(ops.HandOverRequest{Receiver: "mail", To: "billing"}, 0)
-		w.open("shop", w.receiver("mail")).fire(1, 2)
-		w.wantRuns("billing/mail:[1 2]")
+		api := w.open("shop", w.receiver("mail"))
+		api.fire(1) // Subscribe has been forgotten
+		billing.stop()
+		w.start("billing", w.receiver("mail", waybill.Options{Subscribe: true}))
+		time.Sleep(time.Second)
+		api.fire(2)
+		w.wantRuns("billing/mail:[2]")
 		time.Sleep(5 * time.Minute)
-		w.wantProblems("discard the copies")
+		w.wantProblems("hasn't got already")
 
-		_, err := ops.Unsubscribe(w.Context(), w.tool, "mail@shop", ops.Action{})
-		w.must(err)
+		w.handOver(ops.HandOverRequest{Receiver: "mail", From: "shop", As: "mail"}, 1)
 		w.open("shop").fire(3)
-		w.wantRuns("billing/mail:[3]")
+		w.wantRuns("billing/mail:[1 3]")
 		w.wantProblems()
 	})
 }

@@ -92,10 +92,13 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 					"To pass them on right away:", passOn}
 			}
 		}
-		if len(found[i].Receivers) > 0 && s.Owners.ParksCopies(c.Name, c.Service) {
-			found[i].Details = []string{"It has moved to " + c.Owner + ", which subscribes to these events, so the waiting ones are copies."}
-			found[i].Otherwise = "If it is another receiver with the same name, rename it and run `" + c.MoveTo("NEW_NAME") + "`"
-			found[i].Remedy = Remedy{"Delete it in " + c.Service + ", and then discard the copies:", unsubscribe(found[i].Receivers[0])}
+		if len(found[i].Receivers) > 0 && s.Owners.HasMoved(c.Name, c.Service) {
+			found[i].Details = []string{"It has been handed over to " + c.Owner + ", but " + c.Service + " has declared it since then."}
+			found[i].Otherwise = "If that is another receiver with the same name, rename it and run `" + c.MoveTo("NEW_NAME") + "`"
+			found[i].Remedy = Remedy{
+				Advice:  "Delete it in " + c.Service + ", and then give " + c.Owner + " those of the events that it hasn't got already:",
+				Command: c.MoveTo(escape.Shell(name)),
+			}
 		}
 		if !s.Owners.StillCollides(c) { // a transaction was open during the hand-over
 			found[i].What = "work for the " + noun + " " + name + " is still waiting from before its hand-over"
