@@ -146,7 +146,8 @@ func TestARenameThatOnlyReachedTheAPILeavesNothingBehind(t *testing.T) {
 		w.wantRuns("posted:[1 2]")
 
 		worker.stop()
-		api.fire(3) // this time the deploy goes on
+		api.fire(3)                                          // this time the deploy goes on
+		w.wantCount("delivery WHERE receiver = 'ledger'", 1) // a placeholder wouldn't hold unique keys
 		w.start("shop", renamed)
 		time.Sleep(time.Minute)
 		api.fire(4)

@@ -55,18 +55,23 @@ func (s *Subscribers) keysInLine(reg *waybill.Registry, receiver, event string, 
 	return nil
 }
 
-// awaitedBy returns the former name that gets an event while no relay or worker has had the new one, or "". Every release
-// can run it under that name, so a rollback of the program that fires leaves nothing behind.
-func (s *Subscribers) awaitedBy(reg *waybill.Registry, receiver, event string, now time.Time) string {
-	if s.Records.Receiver(receiver) != nil {
-		return ""
-	}
-	if keys := reg.Keys(receiver); len(keys) > 1 {
-		if former := s.oldestInUse(keys, event, now); former != receiver && !s.Records.IsOthers(former, reg.Service()) {
-			return former
+// underRecordedNames gives a renamed receiver's deliveries its former name, while no relay or worker has had the new one.
+// Every release can run them under that name, so a rollback of the program that fires leaves nothing behind.
+func (s *Subscribers) underRecordedNames(reg *waybill.Registry, plan *waybill.Plan, now time.Time) *waybill.Plan {
+	planned := plan
+	for i, d := range planned.Deliveries {
+		if s.Records.Receiver(d.Receiver) != nil {
+			continue
+		}
+		if former := s.oldestInUse(reg.Keys(d.Receiver), plan.Event.Name, now); former != d.Receiver && !s.Records.IsOthers(former, reg.Service()) {
+			if plan == planned {
+				plan = new(*planned)
+				plan.Deliveries = slices.Clone(planned.Deliveries)
+			}
+			plan.Deliveries[i].Receiver = former
 		}
 	}
-	return ""
+	return plan
 }
 
 // chooseNames gives each row of an ordered receiver the name for its key.
