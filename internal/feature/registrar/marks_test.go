@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -325,6 +326,12 @@ func TestCancellingABatchReachesTheMembersThatWaitForTheirFirstReceiver(t *testi
 		}
 		_, err = ops.CancelBatch(w.Context(), w.tool, 2, ops.Action{})
 		w.must(err)
+		api.startBatch(placed{"acme", 4})
+		w.start("shop", unrelated("api")) // this ends the batches
+		time.Sleep(time.Minute)
+		if effect, err := ops.CancelBatch(w.Context(), w.tool, 4, ops.Action{}); err != nil || !strings.Contains(effect.Text, "work of 1 member") {
+			w.Fatalf("got %+v and %v", effect, err)
+		}
 		w.start("shop", w.receiver("mail"))
 		w.wantRuns("shop/mail:[3]")
 	})
