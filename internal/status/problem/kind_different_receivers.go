@@ -60,19 +60,18 @@ func sharedQueues(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, p := range s.Processes {
 		report := s.Reports[p.ID]
 		for _, key := range report.Undeclared {
-			// A worker that declares another service's name has the problem NameTaken.
-			if report.Service == "" || !s.Owners.IsOthers(key, report.Service) || slices.Contains(p.Receivers, key) || stored.OfOutbox(key) {
+			// A worker that declares another service's name has the problem NameTaken, and a hand-over leaves messages behind.
+			if report.Service == "" || !s.Owners.IsOthers(key, report.Service) || slices.Contains(p.Receivers, key) ||
+				s.Owners.HasMoved(key, report.Service) || stored.OfOutbox(key) {
 				continue
 			}
-			if owner := s.Owners.Receiver(key); slices.Contains(p.Lanes, owner.Lane) {
-				services[owner.Lane] = append(services[owner.Lane], owner.Service, report.Service)
-				receivers[owner.Lane] = append(receivers[owner.Lane], key)
-			}
+			owner := s.Owners.Receiver(key)
+			services[owner.Lane] = append(services[owner.Lane], owner.Service, report.Service)
+			receivers[owner.Lane] = append(receivers[owner.Lane], key)
 		}
 	}
 	for _, lane := range slices.Sorted(maps.Keys(services)) {
-		names := read.SortedSet(services[lane])
-		moving := names[len(names)-1]
+		names, moving := read.SortedSet(services[lane]), s.Owners.Receiver(slices.Min(receivers[lane])).Service
 		queue := s.Namespace + "-" + moving + "-" + lane
 		heldUp := read.Where(open, func(r *read.Receiver) bool { return slices.Contains(receivers[lane], r.Key) && isHeldUp(s, r) })
 		found = append(found, Finding{
@@ -82,7 +81,7 @@ func sharedQueues(s *read.State, open []*read.Receiver) (found []Finding) {
 			Remedy: Remedy{
 				Advice: fmt.Sprintf("That delays deliveries, but doesn't lose any. Give %[1]s its own queue, by adding "+
 					"`reg.AddLane(%[2]q, waybill.LaneOptions{Queue: %[3]q})` to its declarations, or `lanes: {%[2]s: {queue: %[3]s}}` "+
-					"to its receivers file. After that deploy, check that the problem clears:", moving, lane, queue),
+					"to its receivers file. If it already declares that lane, set the queue there. After that deploy, check that the problem clears:", moving, lane, queue),
 				Command: command.WatchStatus,
 			},
 		})
