@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -88,13 +89,24 @@ func (c *comparison) mayReplace(recorded owners.RetentionFact, own owners.Retent
 
 // allAgree reports whether no running process knows the event without a retention. Otherwise it sets the disagreement.
 func (c *comparison) allAgree(event, otherWay string) bool {
-	if c.knowsProcesses() && c.affirmed[retentionDigest(event, noRetention)] {
-		c.disagreement = fmt.Errorf("other relays or workers of %s don't declare the Keep or Delete of %s, so the events that "+
-			"are fired without it stay for longer: declare it in all of them%s", c.service(), event, otherWay)
+	if !c.knowsProcesses() {
 		return false
 	}
-	return c.knowsProcesses()
+	i := slices.IndexFunc(c.running, func(p store.Process) bool {
+		return slices.Contains(p.Queue.Declares, retentionDigest(event, noRetention))
+	})
+	if i < 0 {
+		return true
+	}
+	c.disagreement = fmt.Errorf("the %s %s doesn't declare the Keep or Delete of %s, so events that are fired without it keep "+
+		"their longer time: declare it in all relays and workers of %s%s", c.running[i].Kind, c.running[i].ID, event, c.service(), otherWay)
+	if _, hasWarned := sqldb.Remembered[warnedOfRetention](c.db).LoadOrStore(event, true); !hasWarned {
+		c.log.Warn("an event's shorter retention isn't recorded yet, which is normal during its deploy", "error", c.disagreement)
+	}
+	return false
 }
+
+type warnedOfRetention struct{ sync.Map } // by event
 
 // ownRetentions has the zero value for the events that the program declares or receives without a retention.
 func (r *Registrar) ownRetentions() map[string]owners.Retention {

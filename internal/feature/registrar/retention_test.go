@@ -82,11 +82,12 @@ func TestAnEventsFirstRetentionWaitsForTheProcessesWithoutOne(t *testing.T) {
 			inTown(t, func(w *town) {
 				production := w.start("shop", w.receiver("mail"))
 				time.Sleep(time.Second)
-				w.start("shop", w.receiver("mail"), keepsOrders(c.keep, c.when))
+				shorter := w.start("shop", w.receiver("mail"), keepsOrders(c.keep, c.when))
 				w.wantKeep("shop", 0)
+				shorter.log.Want(w, 1, "WARN", "isn't recorded yet")
 				w.wantProblems() // this can still be a deploy
 				time.Sleep(15 * time.Minute)
-				w.wantProblems("don't declare the Keep or Delete of order.placed")
+				w.wantProblems("doesn't declare the Keep or Delete of order.placed")
 
 				production.stop()
 				w.wantKeep("shop", c.keep)

@@ -24,7 +24,7 @@ const HousekeepingFailing Kind = "housekeeping_failing"
 var housekeepingFailingKind = definition{
 	Kind: HousekeepingFailing,
 	Meaning: "For about 2 minutes, a process has been failing to delete old events, to write its heartbeat, to record " +
-		"statistics, or to record what its service declares.",
+		"statistics, or to record what its service declares, such as a shorter retention that other processes lack.",
 	Reads:     runsWithoutHeartbeat,
 	Reporters: []reporter{failingJobs, silentWorkers},
 	Unless:    allWritesRefused,
