@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
-	"github.com/waybill-go/waybill/internal/test/stores"
 )
 
 const ledgerRelease = "LEDGER_RELEASE"
@@ -41,12 +40,24 @@ func runLedger() int {
 // The installed command relays for a worker in Go, through kills of both, a lost queue, and a deploy that adds a receiver.
 func TestAStockRelayServesAWorkerInGo(t *testing.T) {
 	t.Parallel()
-	for _, kind := range stores.Kinds() {
-		t.Run(kind.Name, func(t *testing.T) {
+	for _, name := range []string{"postgres/asynq", "mysql/asynq", "sqlite/asynq", "pgbouncer/asynq", "postgres/river", "postgres/rabbitmq"} {
+		t.Run(name, func(t *testing.T) {
 			parallelButBusy(t)
-			b := setupPostings(t, kind.Name, "sql")
-			redis := services.OwnRedis(t)
-			b.env = append(b.env, "WAYBILL_BACKEND="+redis.URL)
+			database, queue, _ := strings.Cut(name, "/")
+			b := setupPostings(t, database, "sql")
+			loseQueue := func() {}
+			switch queue {
+			case "rabbitmq":
+				b.env = append(b.env, "WAYBILL_BACKEND="+services.RabbitMQ(t))
+			case "river":
+				loseQueue = func() { b.exec(`DELETE FROM river_job`) }
+				b.env = append(b.env, "WAYBILL_BACKEND=river:")
+				b.run("bridge", "migrate")
+			case "asynq":
+				redis := services.OwnRedis(t)
+				b.env = append(b.env, "WAYBILL_BACKEND="+redis.URL)
+				loseQueue = func() { b.must(services.NewRedisClient(t, redis.URL).FlushAll(t.Context()).Err()) }
+			}
 			started := func(p *process.Process) *process.Process {
 				b.up(p)
 				return p
@@ -84,7 +95,7 @@ func TestAStockRelayServesAWorkerInGo(t *testing.T) {
 			post()
 			relay = startRelay()
 			post()
-			b.must(services.NewRedisClient(t, redis.URL).FlushAll(t.Context()).Err())
+			loseQueue()
 
 			startWorker(2)
 			beforeDeploy := b.committed()

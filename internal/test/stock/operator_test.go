@@ -21,7 +21,7 @@ func TestReplayFollowsTheRecords(t *testing.T) {
 		s.stockRelay()
 		other := waybill.NewRegistry("bank")
 		waybill.Declare[order](other, "order.placed")
-		_, err := s.db.Open(other).FireAll(s.Context(), order{"acme", 3})
+		bankEvents, err := s.db.Open(other).FireAll(s.Context(), order{"acme", 3})
 		s.must(err)
 
 		operator := s.db.Open(waybill.NewRegistry(""))
@@ -37,6 +37,11 @@ func TestReplayFollowsTheRecords(t *testing.T) {
 		s.wantRuns("ledger", "acme1", "acme2")
 		s.wantRuns("push", "a1", "a2", "b1", "b2")
 		s.wantRuns("latest")
+
+		ofBank := ops.ReplayRequest{Events: store.EventFilter{IDs: bankEvents}}
+		if did, err := ops.ReplayAll(s.Context(), operator, ofBank, ops.Action{By: "ann"}); did.Added != 0 || err != nil {
+			s.Errorf("the replay has given the event of another service to %d receivers (%v)", did.Added, err)
+		}
 
 		again := ops.ReplayRequest{Receivers: []string{"receipt"}, Reopen: true, Events: store.EventFilter{IDs: []int64{1}}}
 		if did, err := ops.ReplayAll(s.Context(), operator, again, ops.Action{By: "ann"}); did.Reopened != 1 || err != nil {

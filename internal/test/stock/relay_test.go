@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/schedule"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -82,6 +83,24 @@ func TestWorkersComputeKeysAndTargetsAndFireSchedules(t *testing.T) {
 	})
 }
 
+func TestWorkersFireSchedulesWithKeys(t *testing.T) {
+	onSQLite(t, func(s *shop) {
+		st := s.db.Open(s.program(s.on("ledger", inOrder), func(reg *waybill.Registry) {
+			waybill.EveryKey(reg, "digest", func(key string, _ time.Time) (order, error) { return order{key, 0}, nil })
+		}))
+		s.workerOn(st)
+		s.stockRelay("mail")
+		s.must(st.Transaction(s.Context(), "*sql.Tx", func(ctx context.Context, tx any, _ store.Store) error {
+			return schedule.Set(ctx, st, waybill.FromSQL(tx.(*sql.Tx)), "digest", "acme", "* * * * *")
+		}))
+		time.Sleep(90 * time.Second)
+		s.wantRuns("ledger", "acme0")
+		if all := s.wantProblems().Schedules; len(all) != 1 || all[0].State != "active" {
+			s.Errorf("the status has the schedules %+v, want an active one", all)
+		}
+	})
+}
+
 func TestAStockRelayFiresCompletionAndFailureEvents(t *testing.T) {
 	each(t, func(s *shop) {
 		type failed struct{ waybill.Failure }
@@ -127,6 +146,31 @@ func TestAStockRelayFollowsADeploy(t *testing.T) {
 		s.wantRuns("receipt", "1", "2", "3", "4")
 		s.wantRuns("ledger", "acme2", "acme3", "acme4")
 		s.wantRuns("crm", "2", "3", "4")
+	})
+}
+
+func TestAStockRelayServesSubscribersAndFollowsARename(t *testing.T) {
+	onSQLite(t, func(s *shop) {
+		subscribing := inOrder
+		subscribing.Subscribe = true
+		stopOld := s.worker(s.on("receipt", inMail), s.on("ledger", subscribing))
+		s.stockRelay("mail")
+		time.Sleep(10 * time.Second)
+		stopOld()
+		_, err := s.db.Open(s.program(s.on("receipt", inMail))).FireAll(s.Context(), order{"acme", 1})
+		s.must(err)
+		s.worker(s.on("letter", inMail), s.on("ledger", subscribing), func(reg *waybill.Registry) { reg.Rename("receipt", "letter") })
+		time.Sleep(5 * time.Second)
+		s.fire(2)
+		bank := waybill.NewRegistry("bank")
+		waybill.Declare[order](bank, "order.placed")
+		_, err = s.db.Open(bank).FireAll(s.Context(), order{"acme", 3})
+		s.must(err)
+		time.Sleep(10 * time.Second)
+		s.wantRuns("ledger", "acme1", "acme2", "acme3")
+		s.wantRuns("receipt", "1") // a delivery keeps the name that it has
+		s.wantRuns("letter", "2")
+		s.wantProblems()
 	})
 }
 
