@@ -5,13 +5,16 @@ import (
 	"time"
 )
 
+// builtInLease is the shortest lease that lets runs survive a database outage of a minute.
+const builtInLease = 80 * time.Second
+
 // SetDefaultLease sets the lease of all receivers that don't have an [Options.Lease], whether you declare them before or
 // after this call. It is how long their running jobs wait if a machine is lost, or if a worker is killed behind a
-// connection pooler. We recommend 80 seconds, which is the shortest lease that lets runs survive a database outage of a
-// minute. Call it before you open the store.
+// connection pooler. The default of 80 seconds lets runs survive a database outage of a minute, so set 5 minutes if your
+// database takes longer than that to fail over. Call it before you open the store.
 //
 // Timeouts stay as they are, because workers keep extending this lease. That could break a transaction, so [OnTx]
-// receivers keep the lease of 5 minutes. The Outboxes have short leases of their own.
+// receivers keep their lease of 5 minutes. The Outboxes have short leases of their own.
 func (r *Registry) SetDefaultLease(lease time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -26,7 +29,11 @@ func (r *Registry) SetDefaultLease(lease time.Duration) {
 }
 
 func (r *Registry) applyDefaultLease(receiver *Receiver) {
-	if r.defaultLease != 0 && receiver.leaseSource != FixedLease {
+	switch {
+	case receiver.leaseSource == FixedLease:
+	case r.defaultLease == 0:
+		receiver.Lease = builtInLease
+	default:
 		receiver.Lease, receiver.leaseSource = r.defaultLease, RegistryLease
 	}
 }

@@ -9,27 +9,29 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-func TestDefaultLeaseOnlyReplacesTheBuiltInLease(t *testing.T) {
-	const short, builtIn = 80 * time.Second, 5 * time.Minute
-	for _, isSetFirst := range []bool{true, false} {
+func TestDefaultLeaseChangesNoOtherLeaseAndNoTimeout(t *testing.T) {
+	const long = 5 * time.Minute
+	for _, c := range []struct{ before, after, want time.Duration }{
+		{want: 80 * time.Second}, {before: time.Minute, want: time.Minute}, {after: long, want: long},
+	} {
 		reg := waybill.NewRegistry("shop")
-		if isSetFirst {
-			reg.SetDefaultLease(short)
+		if c.before > 0 {
+			reg.SetDefaultLease(c.before)
 		}
-		for key, options := range map[string]waybill.Options{"plain": {}, "lease": {Lease: builtIn}, "timeout": {Timeout: time.Hour}} {
+		for key, options := range map[string]waybill.Options{"plain": {}, "lease": {Lease: long}, "timeout": {Timeout: time.Hour}} {
 			reg.Add(waybill.Receiver{Key: key, Event: "a", Options: options, Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		}
 		reg.Add(waybill.Receiver{Key: "tx", Event: "a", TxType: "pgx.Tx", RunTx: func(context.Context, any, *waybill.Delivery) error { return nil }})
 		reg.Rename("former", "plain")
-		if !isSetFirst {
-			reg.SetDefaultLease(short)
+		if c.after > 0 {
+			reg.SetDefaultLease(c.after)
 		}
 		for key, want := range map[string][2]time.Duration{
-			"plain": {short, builtIn}, "former": {short, builtIn}, "timeout": {short, time.Hour},
-			"lease": {builtIn, builtIn}, "tx": {builtIn, builtIn},
+			"plain": {c.want, long}, "former": {c.want, long}, "timeout": {c.want, time.Hour},
+			"lease": {long, long}, "tx": {long, long},
 		} {
 			if r := reg.Receiver(key); [2]time.Duration{r.Lease, r.Timeout} != want {
-				t.Errorf("set first: %t: %s has a lease of %s and a timeout of %s, want %v", isSetFirst, key, r.Lease, r.Timeout, want)
+				t.Errorf("%+v: %s has a lease of %s and a timeout of %s, want %v", c, key, r.Lease, r.Timeout, want)
 			}
 		}
 	}

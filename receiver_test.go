@@ -67,7 +67,7 @@ func TestOptionsHaveDefaults(t *testing.T) {
 		Backoff: waybill.Backoff{Base: 1, Max: 2}, GiveUpAfter: time.Hour,
 	}
 	defaults := waybill.Options{
-		Lane: "default", Lease: 5 * time.Minute, Timeout: 5 * time.Minute, MaxAttempts: 20,
+		Lane: "default", Lease: 80 * time.Second, Timeout: 5 * time.Minute, MaxAttempts: 20,
 		Backoff: waybill.Backoff{Base: 2 * time.Second, Max: 6 * time.Hour}, GiveUpAfter: 24 * time.Hour,
 	}
 	with := func(change func(o *waybill.Options)) waybill.Options {

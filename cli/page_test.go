@@ -58,9 +58,6 @@ func TestStatusOnPages(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				reg := waybill.NewRegistry("shop")
-				if test.page != "quickstart.md" { // a database in memory can't show a kill, which would add a hint
-					reg.SetDefaultLease(80 * time.Second)
-				}
 				for _, receiver := range test.receivers {
 					receiver.Event = "order.placed"
 					receiver.Run = func(_ context.Context, d *waybill.Delivery) error {

@@ -121,9 +121,9 @@ func TestReceiversCommand(t *testing.T) {
 - {key: once, event: '*', max_attempts: 1, exec: ['true']}
 `)
 		const want = `RECEIVER    EVENT         LANE     LEASE  TIMEOUT  ATTEMPTS
-crm.notify  order.placed  crm         5m       5m  20 attempts in 1d15h
+crm.notify  order.placed  crm      1m20s       5m  20 attempts in 1d15h
 audit       *             default    30s      30s  3 attempts in 3m
-once        *             default     5m       5m  1 attempt
+once        *             default  1m20s       5m  1 attempt
 `
 		b.store, b.backend = "", "" // they are not needed
 		if diff := cmp.Diff(want, b.succeeds("receivers").out); diff != "" {

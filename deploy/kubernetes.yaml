@@ -13,7 +13,6 @@ metadata:
 data:
   receivers.yaml: |
     service: shop
-    default_lease: 80s # how long the jobs of a lost node wait
     receivers:
       - key: crm.notify
         event: order.placed

@@ -4,10 +4,6 @@
 # Give each application that shares the database a name of its own.
 service: shop
 
-# The jobs of a lost machine start again after this time, instead of 5 minutes. Running jobs
-# still survive a database outage of a minute.
-default_lease: 80s
-
 receivers:
   - key: crm.notify
     event: order.placed

@@ -56,8 +56,6 @@ type Measurement struct {
 	AsynqQueue string
 	// NoWindow reports that a running relay of the lane has no window.
 	NoWindow bool
-	// QuickRecovery reports that the lane has workers, and that all have Process.QuickRecovery.
-	QuickRecovery bool
 	// Hints are those of the status that say what a connection pooler costs this lane.
 	Hints []string
 	// Workers is the number of the lane's workers, and Receivers the most that one of them runs in all its lanes.
@@ -125,12 +123,10 @@ func measureLane(
 	}))
 	running.Workers, running.Receivers = lane.Workers, len(receivers)
 	running.Hints = problem.PoolerHints(now, lane)
-	running.QuickRecovery = lane.Workers > 0
 	for _, process := range now.Processes {
 		if slices.Contains(process.Lanes, name) {
 			running.NoWindow = running.NoWindow || now.Reports[process.ID].NoWindow
 			if process.Kind == "worker" {
-				running.QuickRecovery = running.QuickRecovery && now.Reports[process.ID].Server != ""
 				running.SlotsSince = clock.Latest(running.SlotsSince, process.StartedAt)
 				running.Receivers = max(running.Receivers, len(read.Where(process.Receivers, func(key string) bool {
 					return slices.Contains(process.Lanes, now.LaneOf(key)) && now.Renames.Current(key) == key

@@ -513,7 +513,7 @@ components:
                   description: if this program declares the receiver
                   type: number
               lease_seconds:
-                  description: to use; the runs of a frozen or lost worker wait that long
+                  description: to use; the same as Declared unless that is too short
                   type: number
               longest_run_seconds:
                   type: number
@@ -2258,9 +2258,6 @@ components:
                   type: object
                   additionalProperties:
                       type: string
-              built_in_lease:
-                  description: BuiltInLease reports that some of the worker's receivers have a lease of 5 minutes because nobody has chosen one.
-                  type: boolean
               collisions:
                   description: Collisions are the names that the process declares, but doesn't run. A process with several heartbeats sets it in only one.
                   type: array

@@ -99,7 +99,7 @@ func TestSizingGivesOneAnswer(t *testing.T) {
 	t.Parallel()
 	for name, c := range sizedLanes {
 		bubble.Run(t, name, func(t *testing.T) {
-			page := html.UnescapeString(sizedLane(t, name).has("/sizing/mail", "mail.receipt: Use a Lease of"))
+			page := html.UnescapeString(sizedLane(t, name).has("/sizing/mail", "mail.receipt: Use a Timeout of"))
 			if _, first, _ := strings.Cut(page, `class="notice`); !strings.Contains(first[:200], "<b>"+c.answer) {
 				t.Errorf("the page begins with %.300s", first)
 			}

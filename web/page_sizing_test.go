@@ -107,7 +107,7 @@ func TestSizingMeasured(t *testing.T) {
 		}
 		b.has("/sizing", `<a href="./sizing/mail">mail</a>`, "15 min", ">long enough<", "200</td>")
 		b.has("/sizing/mail", "A queue lease of 900s (15m) is long enough", "This replays 200 deliveries",
-			"mail.receipt: Use a Lease of 1m20s and a Timeout of 30s.", "start again within 1m20s instead of 5m")
+			"mail.receipt: Use a Timeout of 30s.")
 		b.has("/sizing/mail?question=burst", `name="run" value="1s"`, "the last 200 runs, the median wait")
 		var lane laneData
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {

@@ -397,36 +397,21 @@ func TestTransactionCommitsAfterItsContextEnded(t *testing.T) {
 func TestDefaultLeaseShortensNoTimeout(t *testing.T) {
 	t.Parallel()
 	for declared, want := range map[time.Duration]time.Duration{0: 300, 30: 30, 78: 78, 80: 80, 600: 600} {
-		synctest.Test(t, func(t *testing.T) {
-			var end untilEnd
-			b := setup(t, receiver("a", end.run, waybill.Options{Timeout: declared * time.Second}))
-			b.store.Info().Registry.SetDefaultLease(80 * time.Second)
-			b.enqueue(1)
-			b.start()
-			time.Sleep((want + 1) * time.Second)
-			b.stop()
-			if end.after != want*time.Second || !errors.Is(end.cause, waybill.ErrTimeout) {
-				t.Errorf("a timeout of %d s has ended the run after %s, because of %v", declared, end.after, end.cause)
-			}
-		})
-	}
-}
-
-func TestWorkerReportsALeaseThatNobodyHasChosen(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ own, ofRegistry time.Duration }{{}, {own: 5 * time.Minute}, {ofRegistry: 5 * time.Minute}} {
-		synctest.Test(t, func(t *testing.T) {
-			b := setup(t, receiver("a", new(untilEnd).run, waybill.Options{Lease: c.own}))
-			if c.ofRegistry != 0 {
-				b.store.Info().Registry.SetDefaultLease(c.ofRegistry)
-			}
-			b.start()
-			defer b.stop()
-			time.Sleep(time.Second)
-			processes, err := b.store.Processes(t.Context())
-			if err != nil || processes[0].Queue.BuiltInLease != (c.own+c.ofRegistry == 0) {
-				t.Errorf("%+v: %+v, %v", c, processes[0].Queue, err)
-			}
-		})
+		for _, lease := range []time.Duration{0, 80 * time.Second, 5 * time.Minute} {
+			synctest.Test(t, func(t *testing.T) {
+				var end untilEnd
+				b := setup(t, receiver("a", end.run, waybill.Options{Timeout: declared * time.Second}))
+				if lease > 0 {
+					b.store.Info().Registry.SetDefaultLease(lease)
+				}
+				b.enqueue(1)
+				b.start()
+				time.Sleep((want + 1) * time.Second)
+				b.stop()
+				if end.after != want*time.Second || !errors.Is(end.cause, waybill.ErrTimeout) {
+					t.Errorf("lease %s: a timeout of %d s has ended the run after %s, because of %v", lease, declared, end.after, end.cause)
+				}
+			})
+		}
 	}
 }

@@ -35,7 +35,7 @@ func TestLateMessagesAndCopiesChangeNothing(t *testing.T) {
 		b.deliver(t.Context(), settled)
 		go b.Deliver(t.Context(), running)
 		synctest.Wait()
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute + time.Second) // between two extensions of the running one's lease
 		b.store.Release(t.Context(), store.ReleaseRequest{Claims: []waybill.Message{reclaimed, cancelled}})
 		fresh := b.claimDue(store.ClaimRequest{})
 		b.store.Ack(t.Context(), []store.Ack{{Message: fresh[1], Status: waybill.Cancelled}})

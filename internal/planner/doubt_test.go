@@ -243,7 +243,7 @@ func TestTheManualsExampleOfAReplay(t *testing.T) {
 		trace.Jobs = append(trace.Jobs, replay.Job{Due: 9*hour + day*float64(i/300), Run: 1, Waited: float64(i % 300 / 20)})
 	}
 	q.Load.Lease = 5 * time.Minute
-	q.receivers = []Receiver{{Receiver: "mail.receipt", Runs: 2100, Longest: 1, Lease: 300, Timeout: 30, recoversQuickly: true}}
+	q.receivers = []Receiver{{Receiver: "mail.receipt", Runs: 2100, Longest: 1, Timeout: 30}}
 	r, want := replayOf(t, trace, q), ""
 	for _, lines := range r.Paragraphs() {
 		want += strings.Join(lines, "\n  ") + "\n\n"

@@ -75,10 +75,9 @@ func receiversOf(m ops.Measurement, declared *waybill.Registry, since time.Time)
 				r.Longest = max(r.Longest, m.Now.Sub(count.Oldest).Seconds())
 			}
 		}
-		r.Receiver, r.recoversQuickly = key, m.QuickRecovery
+		r.Receiver = key
 		if own := declared.Receiver(key); own != nil {
-			r.Declared, r.declaredTimeout = own.Lease.Seconds(), own.Timeout.Seconds()
-			r.hasDefaultLease = own.LeaseSource() == waybill.RegistryLease
+			r.Declared, r.declaredTimeout, r.isInTx = own.Lease.Seconds(), own.Timeout.Seconds(), own.TxType != ""
 		}
 		r.advise()
 		all = append(all, r)
@@ -132,45 +131,35 @@ type Receiver struct {
 	Receiver string  `json:"receiver"`
 	Runs     int     `json:"runs"`
 	Longest  float64 `json:"longest_run_seconds"`
-	Lease    float64 `json:"lease_seconds,omitempty"` // to use; the runs of a frozen or lost worker wait that long
+	Lease    float64 `json:"lease_seconds,omitempty"` // to use; the same as Declared unless that is too short
 	Timeout  float64 `json:"timeout_seconds,omitempty"`
 	Declared float64 `json:"declared_lease_seconds,omitempty"` // if this program declares the receiver
 
 	declaredTimeout float64
-	recoversQuickly bool
-	hasDefaultLease bool // the team has chosen it for all receivers
+	isInTx          bool
 	lacksRuns       bool // so a longer one than Longest is possible
 }
 
 const (
-	enoughRuns    = 30
-	timeoutRuns   = 3   // a timeout is this many times the longest run
-	timeoutStep   = 30  // seconds
-	shortestLease = 80  // seconds; the same as we advise for Registry.SetDefaultLease
-	longestLease  = 120 // seconds; a run whose lease is extended then survives a database switchover of a minute
-	safeLease     = 300 // seconds; the default, which costs nothing after a kill if workers recover quickly
+	enoughRuns  = 30
+	timeoutRuns = 3  // a timeout is this many times the longest run
+	timeoutStep = 30 // seconds
 )
 
-// advise sets Lease and Timeout. Unless all runs were seen, it never shortens them, and so it has to know what they are.
+// advise sets Timeout. Unless all runs were seen, it never shortens it, and so it has to know what it is.
 //
-// A default lease that the team has chosen stays as it is. Otherwise the lease stays at 5 minutes if the workers
-// recover quickly after a kill, because a long lease survives a database failover, and else follows the timeout, from
-// 80 seconds to 2 minutes. It is raised if necessary, so that it is longer than the longest run.
+// The lease stays as it is, because workers extend it. Only a run in a transaction has to fit into its lease.
 func (r *Receiver) advise() {
 	r.Lease, r.Timeout = 0, 0
 	if r.Runs < enoughRuns || (r.lacksRuns && r.Declared == 0) {
 		return
 	}
-	r.Timeout = r.leastTimeout()
-	if r.Lease = min(max(r.Timeout, shortestLease), longestLease); r.recoversQuickly {
-		r.Lease = safeLease
-	}
-	r.Lease = max(r.Lease, timeoutStep*(math.Floor(r.Longest/timeoutStep)+1))
+	r.Lease, r.Timeout = r.Declared, r.leastTimeout()
 	if r.lacksRuns {
-		r.Lease, r.Timeout = max(r.Lease, r.Declared), max(r.Timeout, r.declaredTimeout)
+		r.Timeout = max(r.Timeout, r.declaredTimeout)
 	}
-	if r.hasDefaultLease {
-		r.Lease = r.Declared
+	if r.isInTx {
+		r.Lease = max(r.Lease, r.Timeout)
 	}
 }
 
@@ -181,23 +170,16 @@ func (r Receiver) leastTimeout() float64 {
 func (r Receiver) lines() []string {
 	if r.lacksRuns {
 		return []string{
-			r.Receiver + ": Don't shorten its Lease or Timeout, because Waybill has only seen some of its runs.",
+			r.Receiver + ": Don't shorten its Timeout, because Waybill has only seen some of its runs.",
 			fmt.Sprintf("Those took up to %s, which calls for a Timeout of at least %s.", Short(r.Longest), Span(r.leastTimeout())),
 		}
 	}
-	if r.Lease == 0 {
-		return []string{fmt.Sprintf("%s: Waybill needs %d runs to recommend a Lease and a Timeout, and has seen %d.",
-			r.Receiver, enoughRuns, r.Runs)}
+	if r.Timeout == 0 {
+		return []string{fmt.Sprintf("%s: Waybill needs %d runs to recommend a Timeout, and has seen %d.", r.Receiver, enoughRuns, r.Runs)}
 	}
-	cost := "If a worker is killed, its runs then start again within " + Span(r.Lease)
-	if r.Declared > 0 && r.Declared != r.Lease {
-		cost += " instead of " + Span(r.Declared)
+	advice := fmt.Sprintf("%s: Use a Timeout of %s.", r.Receiver, Span(r.Timeout))
+	if r.Lease > r.Declared {
+		advice += " Make its Lease just as long, because it runs in a transaction."
 	}
-	if r.recoversQuickly && !r.hasDefaultLease {
-		cost = "A killed worker's runs restart within seconds anyway, and a long lease survives a database failover"
-	}
-	return []string{
-		fmt.Sprintf("%s: Use a Lease of %s and a Timeout of %s.", r.Receiver, Span(r.Lease), Span(r.Timeout)),
-		fmt.Sprintf("%s. The longest of %s runs took %s.", cost, Count(r.Runs), Short(r.Longest)),
-	}
+	return []string{advice, fmt.Sprintf("The longest of %s runs took %s.", Count(r.Runs), Short(r.Longest))}
 }

@@ -52,7 +52,7 @@ func TestABusyLaneGetsAdviceForItsTimeout(t *testing.T) {
 		for n := 1; n < 10_000; n *= 2 {
 			add(fmt.Sprint("id + ", n), time.Hour, time.Second, "FROM #history WHERE id > 1")
 		}
-		if _, got := advised(reg, time.Time{}); !strings.Contains(got, "Use a Lease of 3m30s and a Timeout of 10m") {
+		if _, got := advised(reg, time.Time{}); !strings.Contains(got, "Use a Timeout of 10m") {
 			t.Errorf("after a replay of the whole week: %s", got)
 		}
 		since := now.Add(-2 * time.Hour)

@@ -50,7 +50,7 @@ func TestNoTimeoutIsShorterThanARunOfTheWeek(t *testing.T) {
 			add(time.Hour, time.Second, "FROM #history AS a, #history AS b")
 		}
 		add(time.Hour, time.Second, "FROM #history AS a, (SELECT id FROM #history LIMIT 5) AS b")
-		if got := advised(); !strings.Contains(got, "a Lease of 3m30s and a Timeout of 10m") {
+		if got := advised(); !strings.Contains(got, "a Timeout of 10m") {
 			t.Errorf("before 10,000 short runs: %s", got)
 		}
 		db.Exec("INSERT INTO #tally (minute, receiver, succeeded) VALUES (" + db.Time(now.Add(-96*time.Hour).Truncate(time.Minute)) + ", 'mail', 1)")

@@ -72,7 +72,7 @@ func TestAdviceForARunningLane(t *testing.T) {
 		},
 		"full slots": {
 			lane: steady(100*ms, time.Second, 1950*ms), verdict: LongEnough,
-			want: []string{"Use 22 slots", "Less than 10%", "mail: Use a Lease"},
+			want: []string{"Use 22 slots", "Less than 10%", "mail: Use a Timeout"},
 		},
 		"a plan for idle workers counts their arrivals": {
 			lane: steady(100*ms, ms, 2*time.Second), change: backlog, within: 30 * time.Minute, verdict: LongEnough,
@@ -109,16 +109,10 @@ func TestAdviceForARunningLane(t *testing.T) {
 				}
 			},
 			want: []string{
-				"mail: Use a Lease of 1m20s and a Timeout of 30s.", "report: Use a Lease of 4m30s and a Timeout of 12m.",
-				"If a worker is killed, its runs then start again within 4m30s. The longest of 30 runs took 4m.",
-				"rare: Waybill needs 30 runs to recommend a Lease and a Timeout, and has seen 1.",
+				"mail: Use a Timeout of 30s.", "report: Use a Timeout of 12m.", "The longest of 30 runs took 4m.",
+				"rare: Waybill needs 30 runs to recommend a Timeout, and has seen 1.",
 			},
-			lacks: []string{"bulk"},
-		},
-		"workers that recover quickly keep a long lease": {
-			lane: steady(time.Minute, ms, time.Second), verdict: LongEnough,
-			change: func(m *ops.Measurement) { m.QuickRecovery = true },
-			want:   []string{"mail: Use a Lease of 5m and a Timeout of 30s.", "restart within seconds anyway"},
+			lacks: []string{"bulk", "Lease"},
 		},
 	} {
 		if test.change != nil {
@@ -140,14 +134,26 @@ func TestAdviceForARunningLane(t *testing.T) {
 	}
 }
 
-func TestAdviceKeepsTheDefaultLeaseThatATeamHasChosen(t *testing.T) {
-	reg := waybill.NewRegistry("shop")
-	reg.SetDefaultLease(100 * time.Second)
-	reg.Add(waybill.Receiver{Key: "mail", Event: "a", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	m := steady(time.Second, 0, time.Second)
-	for _, m.QuickRecovery = range []bool{false, true} {
-		if got := receiversOf(m, reg, time.Time{})[0]; got.Lease != 100 || got.Timeout != 30 {
-			t.Errorf("quick recovery: %t: got %+v", m.QuickRecovery, got)
+func TestAdviceOnlyChangesTheLeaseOfATransaction(t *testing.T) {
+	run := func(context.Context, *waybill.Delivery) error { return nil }
+	runTx := func(context.Context, any, *waybill.Delivery) error { return nil }
+	for name, c := range map[string]struct {
+		receiver waybill.Receiver
+		run      time.Duration
+		lease    float64
+	}{
+		"the default":         {waybill.Receiver{Run: run}, 4 * time.Minute, 80},
+		"its own":             {waybill.Receiver{Run: run, Options: waybill.Options{Lease: time.Minute}}, 4 * time.Minute, 60},
+		"a short transaction": {waybill.Receiver{RunTx: runTx, TxType: "pgx.Tx"}, time.Second, 300},
+		"a long transaction":  {waybill.Receiver{RunTx: runTx, TxType: "pgx.Tx"}, 4 * time.Minute, 720},
+	} {
+		reg, m := waybill.NewRegistry("shop"), steady(time.Second, 0, time.Second)
+		c.receiver.Key, c.receiver.Event = "mail", "a"
+		reg.Add(c.receiver)
+		m.Attempts[0].EndedAt = m.Attempts[0].TakenAt.Add(c.run)
+		got := receiversOf(m, reg, time.Time{})[0]
+		if got.Lease != c.lease || strings.Contains(got.lines()[0], "Lease") != (c.lease == 720) {
+			t.Errorf("%s: got %+v and %q, want a lease of %g s", name, got, got.lines(), c.lease)
 		}
 	}
 }

@@ -179,7 +179,7 @@ func (p *Replay) outages() string {
 
 // longRuns warns if a file has runs that Waybill would cancel. A lane's receivers get advice of their own.
 func (p *Replay) longRuns() string {
-	const timeout = safeLease // the default Timeout is the default Lease
+	const timeout = 300 // seconds; the default
 	long, longest := 0, 0.0
 	for i := range p.trace.Jobs {
 		if run := p.trace.Jobs[i].Run; run > timeout {

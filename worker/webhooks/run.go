@@ -80,7 +80,8 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 
 // keepsAttempt reports whether the lookup has asked to wait, and GiveUpAfter can't pass before this run ends.
 func (r *receiver) keepsAttempt(d *waybill.Delivery, err error) bool {
-	isInTime := d.DeferredAt.IsZero() || d.ClaimedAt.Add(d.Lease).Sub(d.DeferredAt) < r.options.GiveUpAfter
+	longest := max(d.Lease, r.options.Timeout+functionsTime)
+	isInTime := d.DeferredAt.IsZero() || d.ClaimedAt.Add(longest).Sub(d.DeferredAt) < r.options.GiveUpAfter
 	return isInTime && (waybill.IsSnooze(err) || waybill.IsUnavailable(err))
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -19,20 +20,29 @@ import (
 // Processes of two releases compare their digests during an upgrade. So the texts below never change, and a field that
 // came later appears only while it is set.
 func Digest(registry *waybill.Registry) string {
-	return digestOf(registry, func(receiver *waybill.Receiver) string { return optionsText(receiver.Options) })
+	return digestOf(registry, func(receiver *waybill.Receiver) string { return optionsText(optionsOf(receiver)) })
 }
 
 // BuildDigest changes with the declarations that could repair a crash. Unlike Digest, it has the commands of a receivers
 // file, and leaves out the leases. Only processes with the same executable compare it.
 func BuildDigest(registry *waybill.Registry) string {
 	return digestOf(registry, func(receiver *waybill.Receiver) string {
-		options := receiver.Options
+		options := optionsOf(receiver)
 		if options.Timeout == options.Lease { // the default
 			options.Timeout = 0
 		}
 		options.Lease = 0
 		return optionsText(options) + receiver.Command
 	})
+}
+
+// optionsOf has the same value for the built-in lease in every release, whatever its length.
+func optionsOf(receiver *waybill.Receiver) waybill.Options {
+	options := receiver.Options
+	if receiver.LeaseSource() == waybill.BuiltInLease {
+		options.Lease = 5 * time.Minute
+	}
+	return options
 }
 
 func digestOf(registry *waybill.Registry, textOf func(*waybill.Receiver) string) string {

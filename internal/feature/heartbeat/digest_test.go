@@ -1,6 +1,7 @@
 package heartbeat
 
 import (
+	"context"
 	"reflect"
 	"testing"
 	"time"
@@ -37,6 +38,25 @@ func TestTextsOfTheDigestStay(t *testing.T) {
 		if c.got != c.want {
 			t.Errorf("got %s, want %s", c.got, c.want)
 		}
+	}
+}
+
+func TestBuiltInLeaseKeepsTheDigestOfEarlierReleases(t *testing.T) {
+	t.Parallel()
+	digests := func(lease time.Duration) (string, string) {
+		reg := waybill.NewRegistry("shop")
+		if lease > 0 {
+			reg.SetDefaultLease(lease)
+		}
+		reg.Add(waybill.Receiver{Key: "mail", Event: "a", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		return Digest(reg), BuildDigest(reg)
+	}
+	builtIn, build := digests(0)
+	if earlier, earlierBuild := digests(5 * time.Minute); builtIn != earlier || build != earlierBuild {
+		t.Errorf("got %s and %s, want %s and %s", builtIn, build, earlier, earlierBuild)
+	}
+	if chosen, _ := digests(time.Minute); chosen == builtIn {
+		t.Error("the digest ignores a default lease that the program has set")
 	}
 }
 

@@ -10,23 +10,15 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// lockTakenAfter is when a new worker has had the time to take the lock that shows a kill.
-const lockTakenAfter = 15 * time.Second
-
 // PoolerHints has at most one hint, which says what a pooler or proxy costs these lanes, and what to set. It leaves out
 // what the team has already dealt with.
 func PoolerHints(b *read.Backlog, lanes ...*read.Lane) []string {
 	var slowToStart, slowToFetch, parts []string
-	slowToRestart := false
 	for _, lane := range lanes {
 		isUnwoken := lane.Relays > 0
 		for _, p := range b.Processes {
-			switch report := b.Reports[p.ID]; {
-			case !slices.Contains(p.Lanes, lane.Name):
-			case p.Kind == "relay":
-				isUnwoken = isUnwoken && report.Unwoken && hasSucceededSince(b.ReceiversOf(lane.Name), p.StartedAt)
-			case report.BuiltInLease && report.Server == "" && b.IsOlder(p.StartedAt, lockTakenAfter):
-				slowToRestart = true
+			if p.Kind == "relay" && slices.Contains(p.Lanes, lane.Name) {
+				isUnwoken = isUnwoken && b.Reports[p.ID].Unwoken && hasSucceededSince(b.ReceiversOf(lane.Name), p.StartedAt)
 			}
 		}
 		if isUnwoken {
@@ -35,12 +27,6 @@ func PoolerHints(b *read.Backlog, lanes ...*read.Lane) []string {
 		if waitsForWorkersPoll(b, lane.Name) {
 			slowToFetch = append(slowToFetch, lane.Name)
 		}
-	}
-	if slowToRestart {
-		parts = append(parts, "Waybill can't tell when a worker is killed, as is usual behind a pooler or proxy, so its jobs would wait "+
-			"up to 5 minutes; to cut that to 80 seconds, call SetDefaultLease(80 * time.Second) on your registry, "+
-			"or add \"default_lease: 80s\" to your receivers file (OnTx receivers need a Lease of their own). A database "+
-			"outage of over a minute would cancel running jobs then, so if your failover takes that long, set 5 minutes instead")
 	}
 	if len(slowToStart) > 0 {
 		advice := "connect a relay directly to the database, or poll more often with --poll 200ms or the option Poll"

@@ -11,19 +11,15 @@ import (
 )
 
 func TestOneHintNamesWhatAPoolerStillCosts(t *testing.T) {
-	const lease, poll, server, river = "would cancel running jobs", "--poll 200ms", "Asynq servers", "River"
-	unwoken, builtIn := store.QueueState{Unwoken: true}, store.QueueState{BuiltInLease: true}
+	const poll, server, river = "--poll 200ms", "Asynq servers", "River"
+	unwoken := store.QueueState{Unwoken: true}
 	for name, c := range map[string]struct {
 		relay, worker store.QueueState
 		change        func(*read.State)
 		want          string
 	}{
-		"both":                   {relay: unwoken, worker: builtIn, want: lease + poll},
-		"one process":            {worker: builtIn, want: lease},
-		"a chosen lease":         {relay: unwoken, want: poll},
+		"a relay polls":          {relay: unwoken, want: poll},
 		"the team has acted":     {},
-		"kills are detected":     {worker: store.QueueState{BuiltInLease: true, Server: "1"}},
-		"a new worker":           {worker: builtIn, change: func(s *read.State) { s.Processes[1].StartedAt = noon }},
 		"just restarted":         {relay: unwoken, change: func(s *read.State) { s.Processes[0].StartedAt = noon }},
 		"an Outbox":              {relay: unwoken, change: func(s *read.State) { s.Lanes[0].AsynqQueue = "default" }, want: server},
 		"River's workers poll":   {worker: unwoken, want: river},
@@ -47,7 +43,7 @@ func TestOneHintNamesWhatAPoolerStillCosts(t *testing.T) {
 			c.change(s)
 		}
 		hints, got := Verdict{}.Hints(s), ""
-		for _, remedy := range []string{lease, poll, server, river} {
+		for _, remedy := range []string{poll, server, river} {
 			if strings.Contains(strings.Join(hints, ""), remedy) {
 				got += remedy
 			}

@@ -60,6 +60,7 @@ func TestTheStatusNamesASuspectThatIsSetAside(t *testing.T) {
 func TestRetryOfLostRunsFreesASuspectThatIsSetAside(t *testing.T) {
 	t.Parallel()
 	for name, o := range map[string]options{"a concurrency": {oneVideo: true, sqlite: true}, "OnMany": {inCalls: true, sqlite: true}} {
+		o.lease = 5 * time.Minute // so that the suspect is still waiting after the rollback
 		scenario(t, name, o, func(b *testBundle) {
 			b.fire(1, poison)
 			b.start(1)

@@ -25,8 +25,8 @@ func TestWhatALeaseCosts(t *testing.T) {
 	const s, moment = time.Second, 10 * time.Millisecond
 	for _, c := range []struct{ lease, extension, survives time.Duration }{
 		{40 * s, 40 * s / 3, 20 * s},
-		{advisedLease, extension, 68 * s},
-		{defaultLease, 100 * s, 175 * s},
+		{defaultLease, extension, 68 * s},
+		{longLease, 100 * s, 175 * s},
 	} {
 		bubble.Run(t, fmt.Sprint(c.lease, "/restart"), func(t *testing.T) {
 			sim := simulate(t, c.lease)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	advisedLease = 80 * time.Second
-	defaultLease = 5 * time.Minute
+	defaultLease = 80 * time.Second
+	longLease    = 5 * time.Minute
 	slack        = 5 * time.Second // from the end of a lease to the next run
-	extension    = 5 * time.Second // how often a worker extends the advised lease
+	extension    = 5 * time.Second // how often a worker extends the default lease
 
 	// backlog is more than both nodes have slots, so a node can also have jobs that are waiting for one.
 	backlog = 30
@@ -35,22 +35,22 @@ func TestJobsOfALostNodeRestart(t *testing.T) {
 	var all []scenario
 	for i, queue := range queues {
 		for _, trouble := range troubles {
-			all = append(all, scenario{trouble: trouble, queue: queue, lease: advisedLease})
+			all = append(all, scenario{trouble: trouble, queue: queue})
 		}
 		all = append(all,
-			scenario{trouble: frozen, queue: queue, lease: advisedLease, step: claimed},
-			scenario{trouble: frozen, queue: queue, lease: advisedLease, step: fetched},
-			scenario{trouble: troubles[i], queue: queue, lease: advisedLease, command: true},
-			scenario{trouble: troubles[i], queue: queue},
+			scenario{trouble: frozen, queue: queue, step: claimed},
+			scenario{trouble: frozen, queue: queue, step: fetched},
+			scenario{trouble: troubles[i], queue: queue, command: true},
+			scenario{trouble: troubles[i], queue: queue, lease: longLease, command: i == 0},
 		)
 	}
 	runAll(t, all, (*testBundle).loseNode)
 }
 
 func TestAMinuteWithoutTheDatabaseHarmsNoRun(t *testing.T) {
-	all := []scenario{{trouble: silent, queue: "asynq"}, {trouble: refused, queue: "asynq", lease: advisedLease, command: true}}
+	all := []scenario{{trouble: silent, queue: "asynq", lease: longLease}, {trouble: refused, queue: "asynq", command: true}}
 	for _, queue := range queues {
-		all = append(all, scenario{trouble: silent, queue: queue, lease: advisedLease}, scenario{trouble: refused, queue: queue, lease: advisedLease})
+		all = append(all, scenario{trouble: silent, queue: queue}, scenario{trouble: refused, queue: queue})
 	}
 	runAll(t, all, (*testBundle).loseDatabase)
 }
@@ -141,7 +141,7 @@ func (b *testBundle) checkRestarts(victim string, lost time.Time) {
 	}
 }
 
-// loseDatabase lets some runs finish during the outage. The others take longer than the advised lease.
+// loseDatabase lets some runs finish during the outage. The others take longer than the default lease.
 func (b *testBundle) loseDatabase() {
 	jobs := b.fire(backlog)
 	first := b.first(anyRun)

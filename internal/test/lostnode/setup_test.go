@@ -35,7 +35,7 @@ type scenario struct {
 func (s scenario) String() string {
 	name := []string{"default", s.queue, s.trouble}
 	if s.lease > 0 {
-		name[0] = "advised"
+		name[0] = "long"
 	}
 	if s.command {
 		name[0] += "-file"
@@ -61,7 +61,7 @@ type node struct {
 var starting sync.Mutex
 
 func setup(t *testing.T, s scenario) *testBundle {
-	if s.lease > 0 { // the few others decide how long the tests take
+	if s.lease == 0 { // the few others decide how long the tests take
 		starting.Lock()
 		defer starting.Unlock()
 	}
@@ -80,7 +80,7 @@ func setup(t *testing.T, s scenario) *testBundle {
 	must(t, err)
 	b.uplink, database = through(t, database)
 	// By default, PgBouncer waits for 15 s after a failed login. An outage of a minute can then last for 75 s, which is
-	// more than the advised lease survives.
+	// more than the default lease survives.
 	pooled := services.OwnLargePgBouncer(t, database, "server_login_retry = 1")
 	for _, name := range []string{"a", "b"} {
 		b.nodes[name] = b.start(name, pooled, queue)
@@ -154,7 +154,7 @@ func (b *testBundle) first(matches func(run) bool) run {
 // awaitAnswers waits for longer than any lease, so that a failure can say how late a job was.
 func (b *testBundle) awaitAnswers(jobs int) {
 	for began := time.Now(); len(b.find(isAnswered)) < jobs; time.Sleep(time.Second) {
-		if time.Since(began) > defaultLease+30*time.Second {
+		if time.Since(began) > longLease+30*time.Second {
 			b.Fatalf("only %d of %d jobs have finished", len(b.find(isAnswered)), jobs)
 		}
 	}

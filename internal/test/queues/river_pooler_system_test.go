@@ -33,7 +33,6 @@ func TestHintLastsWhileRiversWorkersAreBehindAPooler(t *testing.T) {
 	must(err)
 	open := func(url string) (*postgres.Store, *river.Backend) {
 		reg, pool := waybill.NewRegistry("shop"), services.Pool(t, url)
-		reg.SetDefaultLease(5 * time.Minute) // which ends the hint about leases
 		reg.Add(waybill.Receiver{Key: "mail", Event: "e", Run: func(context.Context, *waybill.Delivery) error { return nil }})
 		st, err := postgres.New(pool, reg)
 		must(err)
