@@ -13,7 +13,8 @@ const endWait = 30 * time.Second
 
 var (
 	errStillRunning = errors.New("another goroutine is still using it: wait for your goroutines before you return")
-	errStillNested  = fmt.Errorf("%w: a nested InTx is still running: wait for your goroutines before you return", ErrBusy)
+	errStillNested  = fmt.Errorf("%w: a nested InTx is still running, or a Begin hasn't ended: "+
+		"wait for your goroutines, and commit or roll back before you return", ErrBusy)
 )
 
 // seizure is the turn of the code that ends a link.
@@ -94,7 +95,11 @@ func (l *Link) End(isCommitted bool) {
 	}
 }
 
-// Savepoint is a nested InTx.
+// Nested is a transaction that stands for a savepoint. The program has no context for such a savepoint, so a call is
+// inside it if it uses this transaction.
+type Nested interface{ SavepointLink() *Link }
+
+// Savepoint is a nested InTx or Begin.
 type Savepoint struct {
 	link     *Link
 	isShared bool
@@ -127,9 +132,10 @@ func (s *Savepoint) Close() (context.Context, Closing, error) {
 }
 
 func (s *Savepoint) contains(ctx context.Context) bool {
-	link := innermost(ctx)
-	for link != nil && link != s.link {
-		link = innermost(link.Context)
+	for link := innermost(ctx); link != nil; link = innermost(link.Context) {
+		if nested, isNested := link.Tx.(Nested); link == s.link || (isNested && s.contains(nested.SavepointLink())) {
+			return true
+		}
 	}
-	return link != nil
+	return false
 }

@@ -77,6 +77,9 @@ func (s *Shared) Enter(ctx context.Context) (_ context.Context, leave func(), er
 	if s == nil {
 		return ctx, txchain.Nothing, nil
 	}
+	if _, isNested := s.tx.(txchain.Nested); isNested { // the call is part of that savepoint
+		ctx = waybill.WithTx(ctx, s.tx)
+	}
 	if ctx, leave, err = s.turn.Enter(ctx); err == nil {
 		err = s.check(ctx)
 	}

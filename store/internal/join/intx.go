@@ -49,58 +49,86 @@ func (f *Finder) InTx(
 
 const undoTimeout = 10 * time.Second
 
-var errShared = errors.New("another goroutine, or a call with the outer context, has used it during this InTx")
+var (
+	errShared = errors.New("another goroutine, or a call with the outer context, has used it during this nested transaction")
+	errUndo   = errors.New("the nested transaction has not completed")
+)
 
 // nest is InTx inside another transaction. Without the savepoint, a caller that handles the error of run would commit
 // half of its writes.
 func (f *Finder) nest(ctx context.Context, call Call, outer Tx, run func(context.Context) error) (err error) {
-	number := reserveNumber()
-	defer numbersInUse.Delete(number)
-	name := fmt.Sprint("SAVEPOINT waybill_nested_", number)
-	link := &txchain.Link{Context: ctx, Tx: call.Tx, Pool: f.Pool}
-	link.Turn.Store(call.Turn)
-	savepoint, err := func() (*txchain.Savepoint, error) {
-		defer call.Leave()
-		if err := outer.Exec(call.Context, name); err != nil {
-			return nil, err
-		}
-		return txchain.Open(link), nil
-	}()
+	savepoint, err := f.Savepoint(ctx, call, outer)
 	if err != nil {
-		return fmt.Errorf("begin a nested transaction: %w", err)
+		return err
 	}
-	hasReturned := false
+	err = errUndo // if run panics
+	defer func() { err = savepoint.End(err) }()
+	return run(savepoint.Link)
+}
 
-	defer func() { // even after a panic
-		defer func() { link.End(hasReturned && err == nil) }()
-		ctx, closing, undoErr := savepoint.Close()
-		if err = cmp.Or(err, undoErr); hasReturned && err == nil {
-			if !closing.IsInnermost { // it can stay until the commit
-				return
-			}
-			if err = outer.Exec(ctx, "RELEASE "+name); err == nil {
-				return
-			}
-			err = fmt.Errorf("end a nested transaction: %w", err)
+// Savepoint is a transaction inside another one.
+type Savepoint struct {
+	Link *txchain.Link // the context of the calls that are part of it
+
+	outer  Tx
+	number int
+	noted  *txchain.Savepoint
+}
+
+// Savepoint begins one in the transaction of a call, and leaves that call.
+func (f *Finder) Savepoint(ctx context.Context, call Call, outer Tx) (*Savepoint, error) {
+	defer call.Leave()
+	s := &Savepoint{Link: &txchain.Link{Context: ctx, Tx: call.Tx, Pool: f.Pool}, outer: outer, number: reserveNumber()}
+	if err := outer.Exec(call.Context, s.name()); err != nil {
+		numbersInUse.Delete(s.number)
+		return nil, fmt.Errorf("begin a nested transaction: %w", err)
+	}
+	s.Link.Turn.Store(call.Turn)
+	s.noted = txchain.Open(s.Link)
+	return s, nil
+}
+
+func (s *Savepoint) name() string { return fmt.Sprint("SAVEPOINT waybill_nested_", s.number) }
+
+// Undo is End for a caller that doesn't have an error of its own.
+func (s *Savepoint) Undo() error {
+	if err := s.End(errUndo); err != errUndo {
+		return err
+	}
+	return nil
+}
+
+// End keeps the savepoint's writes if failure is nil. Otherwise it undoes them, and returns failure with any error of its
+// own. It can only be called once.
+func (s *Savepoint) End(failure error) (err error) {
+	defer numbersInUse.Delete(s.number)
+	isKept := false
+	defer func() { s.Link.End(isKept) }()
+	ctx, closing, undoErr := s.noted.Close()
+	if err = cmp.Or(failure, undoErr); err == nil {
+		if closing.IsInnermost { // otherwise it can stay until the commit
+			err = s.outer.Exec(ctx, "RELEASE "+s.name())
 		}
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
-		defer cancel()
-		if closing.IsShared {
-			undoErr = errShared
+		if isKept = err == nil; isKept {
+			return nil
 		}
-		for _, undo := range []string{"ROLLBACK TO ", "RELEASE "} {
-			if undoErr == nil {
-				undoErr = outer.Exec(ctx, undo+name)
-			}
+		err = fmt.Errorf("end a nested transaction: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	defer cancel()
+	if closing.IsShared {
+		undoErr = errShared
+	}
+	for _, undo := range []string{"ROLLBACK TO ", "RELEASE "} {
+		if undoErr == nil {
+			undoErr = s.outer.Exec(ctx, undo+s.name())
 		}
-		if undoErr != nil {
-			// Otherwise the commit would succeed without some writes. After a deadlock, MySQL has dropped the earlier ones.
-			_ = outer.Rollback(ctx)
-			err = errors.Join(err, fmt.Errorf("the outer transaction has been rolled back too: %w", undoErr))
-		}
-	}()
-	err = run(link)
-	hasReturned = true
+	}
+	if undoErr != nil {
+		// Otherwise the commit would succeed without some writes. After a deadlock, MySQL has dropped the earlier ones.
+		_ = s.outer.Rollback(ctx)
+		err = errors.Join(err, fmt.Errorf("the outer transaction has been rolled back too: %w", undoErr))
+	}
 	return err
 }
 
