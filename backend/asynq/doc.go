@@ -6,6 +6,7 @@
 //     tasks that are still waiting in the database.
 //   - If you fire events to Waybill's receivers, get a [Backend] from [Open] and pass it to [bridge.Run]. Redis then
 //     carries the ids of the deliveries to the workers. See docs/backends/asynq.md.
+//   - If those receivers should run in your own Asynq server, start it with [RunServer]. See docs/backends/consumer.md.
 //
 // The Backend's messages are ordinary tasks, so you can see them in Asynq's tools. Asynq never retries or archives
 // them, because outcomes are tracked in the database. If Redis loses tasks of the Outbox or the Backend, Waybill sends

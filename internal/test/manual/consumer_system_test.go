@@ -13,46 +13,58 @@ import (
 	"time"
 
 	hibiken "github.com/hibiken/asynq"
-	amqp091 "github.com/rabbitmq/amqp091-go"
 
+	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-var exampleCommand = regexp.MustCompile(`(?m)^    bin/([^&\n]+)(&?)`)
+var (
+	exampleCommand = regexp.MustCompile(`(?m)^    bin/([^&\n]+)(&?)`)
+	exampleRequest = regexp.MustCompile(`(?m)^    curl .*`)
+)
 
-// TestConsumerExample runs the commands of consumer.md with each queue, and once more with a namespace, which changes the
-// names of the queues.
+// TestConsumerExample runs the commands of consumer.md with each queue.
 func TestConsumerExample(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
 	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", bin, repository+"/examples/consumer/...").CombinedOutput(); err != nil {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
-	for _, setup := range []string{"asynq", "river", "rabbitmq", "asynq,shop", "river,shop", "rabbitmq,shop"} {
-		t.Run(setup, func(t *testing.T) {
+	for _, name := range []string{"asynq", "river", "rabbitmq"} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			name, namespace, _ := strings.Cut(setup, ",")
 			b, database := &consumerBundle{T: t}, services.Postgres(t)
 			queue, enqueueReport := b.exampleQueue(name, database)
+			address, err := loopback.Reserve()
+			b.must(err)
 			var consumer *process.Process
 			for _, line := range exampleCommand.FindAllStringSubmatch(pages(t)[consumerPage], -1) {
-				args := strings.Fields(strings.NewReplacer("asynq", name, "'", "").Replace(line[1]))
+				args := strings.Fields(strings.ReplaceAll(line[1], "asynq", name))
 				cmd := exec.Command(filepath.Join(bin, args[0]), args[1:]...)
-				cmd.Env = append(os.Environ(), "WAYBILL_STORE="+database, "WAYBILL_BACKEND="+queue, "WAYBILL_NAMESPACE="+namespace)
+				cmd.Env = append(os.Environ(), "WAYBILL_STORE="+database, "WAYBILL_BACKEND="+queue, "SHOP_ADDR="+address)
 				p, err := process.Start(cmd)
 				b.must(err)
 				defer p.Kill()
 				if line[2] == "" && (!p.Wait(time.Minute) || p.Status() != 0) {
 					t.Fatalf("%s has failed:\n%s", line[1], p.Log())
 				}
+				if text, isServer := map[string]string{name: "worker started", "api": "listening"}[args[0]]; isServer {
+					poll.Until(t, text, func() bool { return strings.Contains(p.Log(), text) })
+				}
 				if args[0] == name {
 					consumer = p
 				}
 			}
-			enqueueReport()
-			for _, text := range []string{"receipt sent", "CRM notified", "report written"} {
+			curl := strings.Fields(strings.Replace(exampleRequest.FindString(pages(t)[consumerPage]), "localhost:8080", address, 1))
+			b.must(exec.Command(curl[0], append(curl[1:], "--fail", "--noproxy", "*", "--max-time", "60")...).Run())
+			want := []string{"receipt sent", "CRM notified"}
+			if enqueueReport != nil {
+				enqueueReport()
+				want = append(want, "report written")
+			}
+			for _, text := range want {
 				poll.Until(t, text, func() bool { return strings.Contains(consumer.Log(), text) || !consumer.Running() })
 			}
 			ran := consumer.Running()
@@ -64,7 +76,7 @@ func TestConsumerExample(t *testing.T) {
 	}
 }
 
-// exampleQueue returns the URL of a queue, and a function that enqueues one of the example's own jobs.
+// exampleQueue returns the URL of a queue, and a function that enqueues one of the example's own jobs if it has any.
 func (b *consumerBundle) exampleQueue(name, database string) (url string, enqueue func()) {
 	switch name {
 	case "asynq":
@@ -82,13 +94,5 @@ func (b *consumerBundle) exampleQueue(name, database string) (url string, enqueu
 			services.PostgresExec(b.T, database, "INSERT INTO river_job (kind, args, max_attempts) VALUES ('report', '{}', 1)")
 		}
 	}
-	url = services.RabbitMQ(b.T)
-	connection, err := amqp091.Dial(url)
-	b.must(err)
-	b.Cleanup(func() { b.must(connection.Close()) })
-	channel, err := connection.Channel()
-	b.must(err)
-	_, err = channel.QueueDeclare("reports", true, false, false, false, amqp091.Table{"x-queue-type": "quorum"})
-	b.must(err)
-	return url, func() { b.must(channel.Publish("", "reports", false, false, amqp091.Publishing{})) }
+	return services.RabbitMQ(b.T), nil
 }

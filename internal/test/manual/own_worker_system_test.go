@@ -239,7 +239,7 @@ func (b *consumerBundle) awaitEmptyQueue() {
 	})
 }
 
-// This tests what consumer.md says about Deliver: stale messages, retries, and a stop during a run.
+// This tests what own.md says about Deliver: stale messages, retries, and a stop during a run.
 func TestDeliverInOwnConsumer(t *testing.T) {
 	t.Parallel()
 	for heading, use := range map[string]func(*consumerBundle){

@@ -1,9 +1,14 @@
-// Package shop has what the shop's programs share: its events, its receivers, and Waybill's part of a consumer.
-// docs/backends/consumer.md explains how to run them.
+// Package shop has what the shop's API and its workers share. docs/backends/consumer.md explains how to run them.
 package shop
 
 import (
 	"context"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/waybill-go/waybill"
 )
@@ -14,11 +19,8 @@ type OrderPlaced struct {
 	Email string `json:"email"`
 }
 
-// Lanes are the lanes of the receivers below. Each has its own relay and its own queue.
-var Lanes = []string{"mail", "crm"}
-
-// Registry declares the events and receivers. Each receiver has a concurrency below the consumer's 10 slots, so that
-// other work continues if its destination hangs.
+// Registry declares the events and receivers. Each lane has its own relay and its own queue. Each receiver has a concurrency
+// below the workers' 10 slots, so that other work continues if its destination hangs.
 func Registry() *waybill.Registry {
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
@@ -36,4 +38,18 @@ func sendReceipt(ctx context.Context, order OrderPlaced) error {
 func notifyCRM(ctx context.Context, order OrderPlaced) error {
 	waybill.LoggerFrom(ctx).Info("CRM notified", "order", order.ID)
 	return nil
+}
+
+// Main runs one of the shop's programs with a pool for its database, and with a context that ends at SIGINT or SIGTERM.
+func Main(run func(context.Context, *pgxpool.Pool) error) {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	pool, err := pgxpool.New(ctx, os.Getenv("WAYBILL_STORE"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer pool.Close()
+	if err := run(ctx, pool); err != nil {
+		log.Fatal(err)
+	}
 }

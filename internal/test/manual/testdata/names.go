@@ -51,6 +51,7 @@ import (
 	"github.com/waybill-go/waybill/backend/backendtest"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/backend/river"
+	waybillriver "github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/cli"
@@ -96,6 +97,12 @@ var (
 	client    *asynq.Client
 	task      *asynq.Task
 	mux       *http.ServeMux
+
+	redisOpt    asynq.RedisConnOpt
+	asynqConfig asynq.Config
+	asynqMux    *asynq.ServeMux
+	riverConfig *riverqueue.Config
+	rabbit      *amqp.Backend
 )
 
 func currentAdmin(*http.Request) (name string, isAdmin bool)
