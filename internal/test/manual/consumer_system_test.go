@@ -29,7 +29,7 @@ var (
 func TestConsumerExample(t *testing.T) {
 	t.Parallel()
 	bin := t.TempDir()
-	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", bin, repository+"/examples/consumer/...").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", bin, repository+"cmd/bridge", repository+"examples/consumer/...").CombinedOutput(); err != nil {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
 	for _, name := range []string{"asynq", "river", "rabbitmq"} {
