@@ -173,7 +173,11 @@ func TestARelayThatRunsOnceKeepsTheLongRetentionOfAnotherRun(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			_, err = r.Once(w.Context(), 0)
 			w.must(err)
-			w.wantCount(fmt.Sprintf("declaration WHERE value = '%s'", owners.Encode(owners.Retention{Keep: run.want})), 1)
+			records, err := owners.Read(w.Context(), w.tool.Tables())
+			w.must(err)
+			if got := records.RetentionOf("order.placed", "shop").Keep; got != run.want {
+				w.Fatalf("after a run with %s, the record has %s", run.declares, got)
+			}
 		}
 	})
 }
@@ -189,7 +193,7 @@ func TestARelayThatRunsOnceOnlyReplacesWhatNobodyDeclares(t *testing.T) {
 			_, err = r.Once(w.Context(), 0)
 			w.must(err)
 		}
-		const recorded = "declaration WHERE value LIKE '%mail.failed%' OR value LIKE '%settled%'"
+		const recorded = "declaration WHERE value LIKE '%mail.failed%' OR (value LIKE '%settled%' AND value NOT LIKE '%was%')"
 		service := w.start("shop", w.receiver("mail", waybill.Options{OnFailure: "mail.failed"}), forgets)
 		for _, options := range []waybill.Options{{}, {OnFailure: "other"}} {
 			once(w.receiver("mail", options))
