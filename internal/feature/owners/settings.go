@@ -144,7 +144,7 @@ func (r *Records) Settings(service string) map[string]SettingsFact {
 func (r *Records) Registry(service string) *waybill.Registry {
 	reg, lanes := waybill.NewRegistry(service), map[string]SettingsFact{}
 	isFormer := func(s SettingsFact) int { return min(len(s.RenamedTo), 1) }
-	for _, s := range slices.SortedFunc(maps.Values(r.Settings(service)), func(a, b SettingsFact) int {
+	for _, s := range slices.SortedFunc(maps.Values(r.withRenames(r.Settings(service))), func(a, b SettingsFact) int {
 		return cmp.Or(isFormer(a)-isFormer(b), cmp.Compare(a.Key, b.Key))
 	}) {
 		switch owner := r.Receiver(s.Key); {
@@ -167,6 +167,25 @@ func (r *Records) Registry(service string) *waybill.Registry {
 		reg.AddLane(name, waybill.LaneOptions{Queue: s.Queue, QueueLease: s.QueueLease, InRelay: s.InRelay, External: s.External})
 	}
 	return reg
+}
+
+// withRenames makes the names of a renamed receiver one receiver again, after a release from before the rename has recorded
+// the former one as its own. The name with the latest settings stands for them all.
+func (r *Records) withRenames(recorded map[string]SettingsFact) map[string]SettingsFact {
+	all := maps.Clone(recorded)
+	for key, s := range recorded {
+		var latest SettingsFact
+		for _, name := range r.linked[key] {
+			if other, found := recorded[name]; found && other.RenamedTo == "" && !other.Since.Before(latest.Since) {
+				latest = other
+			}
+		}
+		if latest.Key != "" && latest.Key != key {
+			s.RenamedTo = latest.Key
+			all[key] = s
+		}
+	}
+	return all
 }
 
 // Declaring returns a program's registry if that has the code of a receiver, and otherwise that of the receiver's owner. It is

@@ -49,3 +49,24 @@ func TestReplayFollowsTheRecords(t *testing.T) {
 		}
 	})
 }
+
+func TestAReplayKnowsARenameAfterAnOldWorkerHasRestarted(t *testing.T) {
+	onSQLite(t, func(s *shop) {
+		stopOld := s.worker(s.on("receipt", inMail))
+		s.stockRelay("mail")
+		s.fire(1)
+		time.Sleep(10 * time.Second)
+		stopOld()
+		s.worker(s.on("letter", inMail), func(reg *waybill.Registry) { reg.Rename("receipt", "letter") })
+		time.Sleep(10 * time.Second)
+		s.fire(2)
+		time.Sleep(10 * time.Second)
+		s.worker(s.on("receipt", inMail))
+		time.Sleep(time.Second)
+
+		did, err := ops.ReplayAll(s.Context(), s.db.Open(waybill.NewRegistry("")), ops.ReplayRequest{}, ops.Action{By: "ann"})
+		if did.Added != 0 || err != nil {
+			s.Errorf("the replay has added %d (%v)", did.Added, err)
+		}
+	})
+}
