@@ -22,8 +22,10 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/feature"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/owner"
 	"github.com/waybill-go/waybill/store"
 )
@@ -41,7 +43,8 @@ type Deputy struct {
 	Lanes     []string // of the worker
 	Receivers []string // of those lanes
 
-	work atomic.Pointer[work] // nil while no lane needs it
+	work      atomic.Pointer[work] // nil while no lane needs it
+	hasLooked bool
 }
 
 // ownRelays has the lanes with a relay in this process.
@@ -105,8 +108,13 @@ func (d *Deputy) look(ctx context.Context) (isSettled bool) {
 		if isNeeded {
 			wanted[lane] = f.olderDeputies(d.ID, lane) < lookouts
 		}
+		if !hasRelay && !d.hasLooked {
+			// A stock relay may start after this worker has gone, and then has to find its subscriptions and schedules.
+			feature.NewServices(plug.Relay{Store: d.Store, Lane: lane, Log: d.Log, Claim: clock.NewSignal(), IsDeputy: true}).Start(ctx)
+		}
 		isSettled = isSettled && hasRelay && !isNeeded
 	}
+	d.hasLooked = true
 	d.serve(ctx, wanted)
 	return isSettled
 }

@@ -91,6 +91,18 @@ func (r *Runner) Once(ctx context.Context) {
 	running.Wait()
 }
 
+// Introduce writes the rows of new schedules, so that their times count as due while nobody runs them. Run reports any
+// failure, because it does the same.
+func (r *Runner) Introduce(ctx context.Context) {
+	for _, declared := range r.store.Info().Registry.Schedules() {
+		if _, rows, err := TableOf(r.store).Read(ctx, declared.Name); err == nil && len(rows) == 0 {
+			e := newEntry(r.store, r.log, declared)
+			e.slots = r.working
+			_, _ = e.fireIfOwn(ctx)
+		}
+	}
+}
+
 // follow fires one schedule until ctx ends.
 func (r *Runner) follow(ctx context.Context, e *entry) {
 	e.logWarnings()
