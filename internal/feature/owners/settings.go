@@ -139,12 +139,22 @@ func (r *Records) Settings(service string) map[string]SettingsFact {
 	return all
 }
 
+// currentSettings leaves out those that would break an order which release 0.15.0 has recorded since, as after a rollback.
+func (r *Records) currentSettings(service string) map[string]SettingsFact {
+	all := r.Settings(service)
+	maps.DeleteFunc(all, func(key string, s SettingsFact) bool {
+		recorded := r.Receiver(key)
+		return recorded != nil && recorded.Ordered && s.RenamedTo == "" && (s.Flow == nil || !s.Flow.Ordered) && r.Same(recorded.Service, service)
+	})
+	return all
+}
+
 // Registry returns the receivers and lanes that a service runs, without their functions. Fire treats these receivers as
 // undeclared, so it leaves their deliveries to a program with the code.
 func (r *Records) Registry(service string) *waybill.Registry {
 	reg, lanes := waybill.NewRegistry(service), map[string]SettingsFact{}
 	isFormer := func(s SettingsFact) int { return min(len(s.RenamedTo), 1) }
-	for _, s := range slices.SortedFunc(maps.Values(r.withRenames(r.Settings(service))), func(a, b SettingsFact) int {
+	for _, s := range slices.SortedFunc(maps.Values(r.withRenames(r.currentSettings(service))), func(a, b SettingsFact) int {
 		return cmp.Or(isFormer(a)-isFormer(b), cmp.Compare(a.Key, b.Key))
 	}) {
 		switch owner := r.Receiver(s.Key); {
@@ -215,7 +225,7 @@ func addWithoutCode(reg *waybill.Registry, r waybill.Receiver) {
 
 // WithoutSettings returns the receivers of a service that only release 0.15.0 has recorded.
 func (r *Records) WithoutSettings(service string) (found []*Receiver) {
-	settings := r.Settings(service)
+	settings := r.currentSettings(service)
 	for _, receiver := range r.Receivers {
 		_, hasSettings := settings[receiver.Name]
 		isRunnable := receiver.Lane != "" && !receiver.Parked && !receiver.Reserved && !receiver.Adopting

@@ -16,11 +16,13 @@ import (
 const NoRelay Kind = "no_relay"
 
 var noRelayKind = definition{
-	Kind:    NoRelay,
-	Meaning: "Deliveries have been waiting for 30 seconds, and no relay is running for their lane or subscriber.",
-	Unless:  allWritesRefused,
-	Effect:  NamesState,
-	Buttons: showDeliveries,
+	Kind: NoRelay,
+	Meaning: "Deliveries have been waiting for 30 seconds, and no relay is running for their lane or subscriber. Or a lane " +
+		"only has a stock relay, and its workers are too old for that.",
+	Reporters: []reporter{workersTooOld},
+	Unless:    allWritesRefused,
+	Effect:    NamesState,
+	Buttons:   showDeliveries,
 }
 
 const NoWorker Kind = "no_worker"
@@ -150,6 +152,30 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 		Details: []string{last, standby, queueError(s, lanes...), consumer, program},
 		Remedy:  remedy, Otherwise: otherwise,
 	}
+}
+
+// workersTooOld finds stock relays whose workers have all been rolled back to release 0.15.0. Those neither record their
+// options nor do the relay's other work.
+func workersTooOld(s *read.State) (found []Finding) {
+	var lanes []string
+	for _, r := range s.Receivers {
+		workers := read.Where(s.Processes, func(p store.Process) bool {
+			return p.Kind == "worker" && slices.Contains(p.Lanes, r.Lane) && slices.Contains(p.Receivers, r.Key)
+		})
+		canHelp := func(p store.Process) bool { return s.Reports[p.ID].Accepts != nil }
+		if s.NeedsWorker(r.Key) && len(workers) > 0 && !slices.ContainsFunc(workers, canHelp) {
+			lanes = append(lanes, r.Lane)
+		}
+	}
+	for _, lane := range read.SortedSet(lanes) {
+		found = append(found, Finding{
+			Kind: NoRelay, Lane: lane,
+			What:    "the lane " + lane + " only has a stock relay, which doesn't work with its workers of release 0.15.0",
+			Details: []string{"Schedules and some events are waiting, and the relay still follows the options of the newer release."},
+			Remedy:  Remedy{"Upgrade the workers, or replace the relay with your own program. To list the processes:", command.Processes},
+		})
+	}
+	return found
 }
 
 // aboutStockRelay says why a running stock relay doesn't serve one of the receivers, or that one could.

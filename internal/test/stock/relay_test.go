@@ -313,3 +313,45 @@ func TestTheStatusNamesAReceiverThatNoWorkerDeclares(t *testing.T) {
 		s.wantProblems("undeclared")
 	})
 }
+
+func TestAWorkerLeavesItsSubscriptionsAndSchedulesForALaterStockRelay(t *testing.T) {
+	each(t, func(s *shop) {
+		subscribing := inOrder
+		subscribing.Subscribe = true
+		parts := []part{s.on("ledger", subscribing), s.everyMinute}
+		stop := s.worker(parts...)
+		time.Sleep(time.Second)
+		stop()
+		s.stockRelay("mail")
+		s.fire(1)
+		time.Sleep(2 * time.Minute)
+		if schedules := s.status().Schedules; len(schedules) != 1 {
+			s.Errorf("the status has the schedules %+v", schedules)
+		}
+		s.worker(parts...)
+		time.Sleep(10 * time.Second)
+		s.wantRuns("ledger", "acme1")
+		s.wantRuns("report", "0")
+	})
+}
+
+func TestARollbackToTheLastReleaseKeepsItsOrderAndIsReported(t *testing.T) {
+	onSQLite(t, func(s *shop) {
+		s.worker(s.on("receipt", inMail), s.on("ledger", inMail))()
+		s.db.Exec(`UPDATE #declaration SET value = replace(value, '"lane"', '"ordered":true,"lane"') WHERE name = 'ledger'`)
+		stock, err := s.load("mail")
+		s.must(err)
+		if stock.Store.Info().Registry.Receiver("ledger") != nil {
+			s.Error("the relay would claim the ordered receiver's deliveries without its order")
+		}
+
+		s.stockRelay("mail")
+		time.Sleep(time.Second)
+		s.must(s.api.Heartbeat(s.Context(), store.Process{
+			ID: "old:1:aa", Kind: "worker", Lanes: []string{"mail"}, Receivers: []string{"receipt"}, Queue: &store.QueueState{Service: "shop"},
+		}))
+		if text := fmt.Sprint(s.status().Problems); !strings.Contains(text, "doesn't work with its workers of release 0.15.0") {
+			s.Errorf("the status has the problems %s", text)
+		}
+	})
+}
