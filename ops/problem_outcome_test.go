@@ -62,9 +62,9 @@ func TestTheRunsOfAKilledWorkerAreNamed(t *testing.T) {
 		take(b.T, b.Store, "killed:7:aa")
 		b.serve(4)
 		time.Sleep(40 * time.Second)
-		contains(b.T, b.problems(), "lost_runs crm crm-lane 3", "killed:7 was killed", "1, 2 and 3 will run again by 00:01:20",
+		contains(b.T, b.problems(), "lost_runs crm crm-lane 3", "killed:7 was killed", "1, 2 and 3 will run again by 00:05:00",
 			"only lost its connection may still be running them", "$ bridge --namespace waybill retry --lost --receiver crm")
-		equal(b, "done in", b.crm().DoneIn, 40.0)
+		equal(b, "done in", b.crm().DoneIn, 260.0)
 	})
 }
 

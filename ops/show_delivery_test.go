@@ -113,7 +113,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 		{"its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(time.Minute)
-		}, "Not delivered to crm yet: worker-1 started it at 00:00:00 UTC and then stopped sending heartbeats; it will run again after 00:01:20 UTC, or after `bridge --namespace waybill retry --lost delivery 1`", "bridge --namespace waybill status"},
+		}, "Not delivered to crm yet: worker-1 started it at 00:00:00 UTC and then stopped sending heartbeats; it will run again after 00:05:00 UTC, or after `bridge --namespace waybill retry --lost delivery 1`", "bridge --namespace waybill status"},
 		{"delivered after its worker was killed", func(b *testBundle) {
 			b.run()
 			time.Sleep(10 * time.Minute)

@@ -1,5 +1,5 @@
 // Command killed shows how soon the work of a killed worker restarts. It starts a copy of itself as a worker, kills that in
-// the middle of a run, and waits for another worker to take over. The run's lease is the default of 80 seconds.
+// the middle of a run, and waits for another worker to take over. The run's lease is the default of five minutes.
 package main
 
 import (
@@ -93,7 +93,7 @@ func kill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println("A worker is in the middle of a run with a lease of 80 seconds. kill -9", victim.Process.Pid)
+	fmt.Println("A worker is in the middle of a run with a lease of 5 minutes. kill -9", victim.Process.Pid)
 	killed := time.Now()
 	if err := victim.Process.Kill(); err != nil {
 		return err
