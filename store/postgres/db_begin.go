@@ -19,7 +19,11 @@ import (
 // still depend on the outer transaction.
 //
 // Use the result for all your calls until you end it, either directly or through waybill.WithTx. If a rollback would also
-// undo a call from outside, the whole transaction is rolled back.
+// undo a call from outside, the whole transaction is rolled back. A SET LOCAL in a savepoint lasts until the outer
+// transaction ends.
+//
+// A transaction refuses to commit while one inside it hasn't ended. That needs the outer one to come from this DB or from
+// Waybill, because the Commit of the pool's own transactions can't be checked.
 func (db *DB) Begin(ctx context.Context) (pgx.Tx, error) { return db.BeginTx(ctx, pgx.TxOptions{}) }
 
 // BeginTx is like [DB.Begin], with options. A savepoint can't have its own, so if ctx has a transaction, BeginTx returns
@@ -34,7 +38,7 @@ func (db *DB) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error
 		if err != nil {
 			return nil, err
 		}
-		return db.pool.BeginTx(ctx, options)
+		return db.beginOuter(ctx, options)
 	}
 	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx)) // in pgx, ctx only limits the BEGIN
 	savepoint, err := db.finder.Savepoint(lasting, call, adaptTx(call.Tx))
@@ -43,6 +47,34 @@ func (db *DB) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error
 		return nil, err
 	}
 	return &nestedTx{Tx: conn.(pgx.Tx), db: db, savepoint: savepoint, cancel: cancel}, nil
+}
+
+// outerTx is a transaction of the pool that doesn't commit the half-finished work of a savepoint.
+type outerTx struct {
+	pgx.Tx
+	db   *DB
+	turn *txchain.Turn // it has the open savepoints, and would be collected with a forgotten one
+}
+
+func (db *DB) beginOuter(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error) {
+	tx, err := db.pool.BeginTx(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	return &outerTx{tx, db, txchain.TurnOf(join.Handle(tx))}, nil
+}
+
+func (tx *outerTx) Commit(ctx context.Context) error {
+	link := &txchain.Link{Context: ctx, Tx: tx, Pool: tx.db.finder.Pool}
+	link.Turn.Store(tx.turn)
+	_, err := txchain.Seize(link)
+	if err == nil {
+		err = tx.Tx.Commit(ctx)
+	} else {
+		_ = tx.Tx.Rollback(ctx)
+	}
+	link.End(err == nil)
+	return err
 }
 
 const optionsSQL = `

@@ -118,6 +118,8 @@ type Closing struct {
 	IsInnermost bool
 	// IsShared is true if a call from outside has used the transaction meanwhile. A rollback would undo that call too.
 	IsShared bool
+	// Unfinished is set if a savepoint inside this one is still open. Its rollback would undo a part of what this one keeps.
+	Unfinished error
 }
 
 // Close takes the turn until the link's End.
@@ -128,7 +130,11 @@ func (s *Savepoint) Close() (context.Context, Closing, error) {
 	}
 	i := slices.Index(t.savepoints, s)
 	t.savepoints = slices.Delete(t.savepoints, i, i+1)
-	return seized.ctx, Closing{IsInnermost: i == len(t.savepoints), IsShared: s.isShared}, nil
+	closing := Closing{IsInnermost: i == len(t.savepoints), IsShared: s.isShared}
+	if slices.ContainsFunc(t.savepoints[i:], func(later *Savepoint) bool { return s.contains(later.link) }) {
+		closing.Unfinished = errStillNested
+	}
+	return seized.ctx, closing, nil
 }
 
 func (s *Savepoint) contains(ctx context.Context) bool {

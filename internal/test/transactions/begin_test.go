@@ -153,6 +153,27 @@ func TestInTxRefusesToCommitABeginThatHasNotEnded(t *testing.T) {
 	})
 }
 
+func TestNoTransactionCommitsAroundABeginThatHasNotEnded(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newShop(t, "pgx")
+		repository := func(ctx context.Context) error { // it forgets to commit the inner one
+			return pgx.BeginFunc(ctx, s.pgx, func(tx pgx.Tx) error {
+				s.must(errOf(tx.Exec(ctx, insertOrder)))
+				inner, err := s.pgx.Begin(waybill.WithTx(ctx, tx))
+				s.must(err)
+				return errOf(inner.Exec(ctx, insertOrder))
+			})
+		}
+		s.wantError("a Begin hasn't ended", repository(t.Context()))
+		s.wantError("a Begin hasn't ended", s.inTx(t.Context(), func(ctx context.Context) error {
+			s.wantError("a Begin hasn't ended", repository(ctx))
+			return nil
+		}))
+		s.wantSaved(0, 0)
+	})
+}
+
 func TestGoroutinesBeginInOneTransaction(t *testing.T) {
 	eachSource(t, func(s *shop, outer func(context.Context, step) error) {
 		s.must(outer(s.Context(), func(ctx context.Context) error {

@@ -105,7 +105,7 @@ func (s *Savepoint) End(failure error) (err error) {
 	isKept := false
 	defer func() { s.Link.End(isKept) }()
 	ctx, closing, undoErr := s.noted.Close()
-	if err = cmp.Or(failure, undoErr); err == nil {
+	if err = cmp.Or(failure, undoErr, closing.Unfinished); err == nil {
 		if closing.IsInnermost { // otherwise it can stay until the commit
 			err = s.outer.Exec(ctx, "RELEASE "+s.name())
 		}
