@@ -14,7 +14,9 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
+	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -65,6 +67,11 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 			services = append(services, process.Queue.Service)
 		}
 	}
+	if request.Receiver != "" && request.As == request.Receiver {
+		if err := checkOwnerReceives(ctx, st, request.Receiver, request.From); err != nil {
+			return 0, fmt.Errorf("hand over: %w", err)
+		}
+	}
 	var h registrar.HandOver
 	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (_ *recorded, err error) {
 		h = registrar.HandOver{DB: in.Tables().Searching()}
@@ -84,6 +91,25 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 		return 0, fmt.Errorf("hand over: %w", err)
 	}
 	return h.Moved, nil
+}
+
+// checkOwnerReceives refuses to pass on a service's waiting events if the receiver's relay would drop some of them.
+func checkOwnerReceives(ctx context.Context, st store.Store, receiver, service string) error {
+	known, err := subscription.Read(ctx, st.Tables())
+	if err != nil {
+		return err
+	}
+	parked, received, unwanted := known.Records.ParkedName(receiver, service), known.EventsOf(receiver), ""
+	err = read.EachDelivery(ctx, st, store.Filter{Receiver: parked, Status: waybill.Pending}, func(d store.Delivery) {
+		if !stored.Includes(received, d.Event) {
+			unwanted = d.Event
+		}
+	})
+	if err == nil && unwanted != "" {
+		return input.Errorf("%s doesn't receive %s in its new service: add that event to it, or discard the waiting ones with "+
+			"`bridge unsubscribe %s`", receiver, unwanted, escape.Shell(parked))
+	}
+	return err
 }
 
 // firesInFlight is how long a hand-over waits for the events that have just missed it. A repeat picks up any later ones.

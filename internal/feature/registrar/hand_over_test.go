@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +78,18 @@ func TestAfterAMoveTheAdviceRunsEachEventOfTheFormerOwnerOnce(t *testing.T) {
 		w.open("shop").fire(3)
 		w.wantRuns("billing/mail:[1 3]")
 		w.wantProblems()
+	})
+}
+
+func TestEventsAreNotPassedOnToAnOwnerThatDoesNotReceiveThem(t *testing.T) {
+	inTown(t, func(w *town) {
+		w.start("billing", unrelated("mail"))
+		w.open("shop", w.receiver("mail")).fire(1)
+		_, err := ops.HandOver(w.Context(), w.tool, ops.HandOverRequest{Receiver: "mail", From: "shop", As: "mail"}, ops.Action{})
+		if !strings.Contains(fmt.Sprint(err), "mail doesn't receive order.placed") {
+			w.Errorf("got the error %v", err)
+		}
+		w.wantCount("delivery WHERE receiver = 'waybill.plan.mail@shop'", 1)
 	})
 }
 
