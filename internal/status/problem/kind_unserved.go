@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -144,6 +145,9 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	}
 	if l.role == read.Relay && len(s.Processes) > 0 {
 		program = cmp.Or(aboutStockRelay(s, keys), program)
+		if service := stockService(s, keys[0]); service != "" && len(lanes) > 0 {
+			remedy.Command += " --service " + escape.Shell(service)
+		}
 	}
 	since, deliveries, wait := wait(s, waiting...)
 	return Finding{
@@ -187,8 +191,16 @@ func aboutStockRelay(s *read.State, keys []string) string {
 			}
 		}
 	}
-	if r := s.Owners.Receiver(keys[0]); r != nil && s.Registry.Receiver(r.Name) == nil && s.Owners.Declaring(s.Registry, r.Name) != nil {
-		return "The installed bridge can be the relay, if you give it --service " + r.Service + "."
+	if service := stockService(s, keys[0]); service != "" {
+		return "The installed bridge can be the relay, if you give it --service " + service + "."
+	}
+	return ""
+}
+
+// stockService returns the service of a receiver that this program could relay from the records, or "".
+func stockService(s *read.State, key string) string {
+	if r := s.Owners.Receiver(key); r != nil && len(s.Registry.Receivers("")) == 0 && s.Owners.Declaring(s.Registry, key) != nil {
+		return r.Service
 	}
 	return ""
 }
