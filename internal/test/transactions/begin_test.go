@@ -8,10 +8,13 @@ import (
 
 	hibiken "github.com/hibiken/asynq"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
+	"github.com/waybill-go/waybill/internal/test/services"
+	"github.com/waybill-go/waybill/store/postgres"
 )
 
 const insertOrder = `INSERT INTO orders VALUES (1)`
@@ -70,6 +73,28 @@ func TestBeginWithoutATransactionIsThatOfThePool(t *testing.T) {
 			return s.save(waybill.WithTx(ctx, nil), nil)
 		})))
 		s.wantSaved(8, 3)
+	})
+}
+
+func TestATransactionOfTheDBIsKnownToBeFromItsPool(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		pool := services.Pool(t, services.Migrated(t))
+		config := pool.Config()
+		config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
+			c.RuntimeParams["app.tenant"] = "acme"
+			return nil
+		}
+		own, err := pgxpool.NewWithConfig(t.Context(), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer own.Close()
+		db := postgres.NewDB(own)
+		err = pgx.BeginFunc(t.Context(), db, func(tx pgx.Tx) error { return errOf(db.Exec(waybill.WithTx(t.Context(), tx), `SELECT 1`)) })
+		if err != nil {
+			t.Error(err)
+		}
 	})
 }
 
