@@ -69,6 +69,9 @@ func TestServerWithoutHandlerGetsNoTask(t *testing.T) {
 			s := &servers{store: table, redis: b}
 			check := func(second time.Duration, own rows) error {
 				table.rows = append(own, row("other:1:ab", "worker", lane, second))
+				for _, key := range b.client.Keys(t.Context(), "asynq:servers:*").Val() { // they expire by the wall clock
+					b.client.Persist(t.Context(), key)
+				}
 				s.ask()
 				defer s.requests.Wait()
 				return s.check(queue)
