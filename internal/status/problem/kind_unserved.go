@@ -145,7 +145,7 @@ func noProcess(s *read.State, l lack, waiting []*read.Receiver) Finding {
 	}
 	if l.role == read.Relay && len(s.Processes) > 0 {
 		program = cmp.Or(aboutStockRelay(s, keys), program)
-		if service := stockService(s, keys[0]); service != "" && len(lanes) > 0 {
+		if service := stockService(s, keys[0]); service != "" {
 			remedy.Command += " --service " + escape.Shell(service)
 		}
 	}
