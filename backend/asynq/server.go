@@ -7,14 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"time"
 
 	"github.com/hibiken/asynq"
+	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/asynq/internal/layout"
 	"github.com/waybill-go/waybill/internal/connect/guest"
+	"github.com/waybill-go/waybill/internal/flow/share"
 	"github.com/waybill-go/waybill/worker"
 )
 
@@ -22,36 +24,42 @@ import (
 // fails. It replaces asynq.NewServer and the server's Run, and returns once your tasks and the receivers have stopped. You
 // still need a relay for each lane.
 //
-// Your queues, their priorities and your timeouts stay as they are. The queue of each lane gets a priority of 1, unless
-// config lists it. If you haven't set TaskCheckInterval, it is 20 ms, because with Asynq's second, a receiver with order or
-// limits would spend most of its time waiting.
+// Your queues, their priorities, your Concurrency and your timeouts stay as they are. A second server with the same Redis
+// client reads the lanes' queues, so receivers never take a slot from your tasks, even if they hang or their database is
+// down. StrictPriority only orders your own queues, while the lanes take turns with a weight of 1, unless config lists them.
 //
-// In receivers, only Store is required. They share the server's Concurrency, so leave Slots out, and their Drain defaults
-// to a little less than its ShutdownTimeout. Their messages don't pass through handler, so to wrap them, set Middleware.
-func RunServer(ctx context.Context, redis asynq.RedisConnOpt, config asynq.Config, handler asynq.Handler, receivers worker.Config) error {
-	if config.Concurrency <= 0 {
-		config.Concurrency = runtime.NumCPU() // as in Asynq
-	}
-	switch {
-	case handler == nil:
+// In receivers, only Store is required. Slots is how many run at a time, and their Drain defaults to a little less than the
+// ShutdownTimeout. Their messages don't pass through handler, so to wrap them, set Middleware.
+func RunServer(ctx context.Context, redisOpt asynq.RedisConnOpt, config asynq.Config, handler asynq.Handler, receivers worker.Config) error {
+	if handler == nil {
 		return errors.New("asynq: the handler is nil: pass your mux")
-	case receivers.Slots != 0 && receivers.Slots != config.Concurrency:
-		return fmt.Errorf("asynq: Slots is %d, but the server's Concurrency of %d applies: leave Slots out", receivers.Slots, config.Concurrency)
 	}
-	receivers.Slots, receivers.Drain = config.Concurrency, cmp.Or(receivers.Drain, drainOf(config))
+	receivers.Slots, receivers.Drain = cmp.Or(receivers.Slots, share.DefaultSlots), cmp.Or(receivers.Drain, drainOf(config))
 	w, err := guest.New(receivers)
 	if err != nil {
 		return fmt.Errorf("asynq: %w", err)
 	}
 	return w.Run(ctx, func(ctx context.Context) error {
-		server := asynq.NewServer(redis, withLanes(config, w.Queues))
-		if err := server.Start(beside(handler, w)); err != nil {
-			return err
+		client, ok := redisOpt.MakeRedisClient().(redis.UniversalClient)
+		if !ok {
+			return fmt.Errorf("asynq: %T doesn't make a client of go-redis: use one of Asynq's options", redisOpt)
 		}
-		<-ctx.Done()
-		server.Shutdown()
-		return nil
+		defer client.Close()
+		servers, ctx := errgroup.WithContext(ctx)
+		for _, config := range split(config, w.Queues, receivers.Slots) {
+			servers.Go(func() error { return serve(ctx, asynq.NewServerFromRedisClient(client, config), beside(handler, w)) })
+		}
+		return servers.Wait()
 	})
+}
+
+func serve(ctx context.Context, server *asynq.Server, handler asynq.Handler) error {
+	if err := server.Start(handler); err != nil {
+		return err
+	}
+	<-ctx.Done()
+	server.Shutdown()
+	return nil
 }
 
 // drainOf ends runs before Asynq gives them up, so that their deliveries are released at once.
@@ -60,20 +68,24 @@ func drainOf(config asynq.Config) time.Duration {
 	return timeout - min(time.Second, timeout/4)
 }
 
-// withLanes doesn't change the program's own map.
-func withLanes(config asynq.Config, queues []string) asynq.Config {
-	config.Queues = maps.Clone(config.Queues)
-	maps.DeleteFunc(config.Queues, func(_ string, priority int) bool { return priority <= 0 })
-	if len(config.Queues) == 0 { // Asynq only serves this queue by itself as long as there is no other
-		config.Queues = map[string]int{"default": 1}
+// split returns the settings of the lanes' server and of the program's own. It doesn't change the program's map.
+func split(own asynq.Config, queues []string, slots int) []asynq.Config {
+	lanes := own
+	lanes.Queues, lanes.Concurrency, lanes.StrictPriority, lanes.HealthCheckFunc = map[string]int{}, slots, false, nil
+	if lanes.TaskCheckInterval <= 0 { // with Asynq's second, a receiver with order or limits would mostly wait
+		lanes.TaskCheckInterval = 20 * time.Millisecond
 	}
+	own.Queues = maps.Clone(own.Queues)
+	maps.DeleteFunc(own.Queues, func(_ string, priority int) bool { return priority <= 0 })
+	listed := len(own.Queues)
 	for _, queue := range queues {
-		config.Queues[queue] = cmp.Or(config.Queues[queue], 1)
+		lanes.Queues[queue] = cmp.Or(own.Queues[queue], 1)
+		delete(own.Queues, queue)
 	}
-	if config.TaskCheckInterval <= 0 {
-		config.TaskCheckInterval = 20 * time.Millisecond
+	if listed > 0 && len(own.Queues) == 0 { // Asynq would serve the queue "default" instead
+		return []asynq.Config{lanes}
 	}
-	return config
+	return []asynq.Config{lanes, own}
 }
 
 // beside passes Waybill's messages to the worker, and all other tasks to next.

@@ -2,6 +2,7 @@ package asynq
 
 import (
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,15 +12,27 @@ import (
 func TestLanesLeaveTheServersOwnSettings(t *testing.T) {
 	t.Parallel()
 	type queues = map[string]int
-	for _, c := range []struct{ own, want queues }{
-		{nil, queues{"default": 1, "lane": 1}},
-		{queues{"off": 0}, queues{"default": 1, "lane": 1}},
-		{queues{"critical": 6, "low": 1}, queues{"critical": 6, "low": 1, "lane": 1}},
-		{queues{"low": 1, "lane": 3}, queues{"low": 1, "lane": 3}},
+	for _, c := range []struct {
+		own  queues
+		want []queues
+	}{
+		{nil, []queues{{"lane": 1}, nil}},
+		{queues{"off": 0}, []queues{{"lane": 1}, nil}},
+		{queues{"critical": 6, "low": 1}, []queues{{"lane": 1}, {"critical": 6, "low": 1}}},
+		{queues{"low": 1, "lane": 3}, []queues{{"lane": 3}, {"low": 1}}},
+		{queues{"lane": 3}, []queues{{"lane": 3}}},
 	} {
-		got := withLanes(asynq.Config{Queues: c.own, TaskCheckInterval: time.Minute}, []string{"lane"})
-		if !maps.Equal(got.Queues, c.want) || got.TaskCheckInterval != time.Minute {
-			t.Errorf("%v: got %v and a poll of %s, want %v and a minute", c.own, got.Queues, got.TaskCheckInterval, c.want)
+		got := split(asynq.Config{Queues: c.own, Concurrency: 1, StrictPriority: true}, []string{"lane"}, 5)
+		if !slices.EqualFunc(got, c.want, func(got asynq.Config, want queues) bool { return maps.Equal(got.Queues, want) }) {
+			t.Errorf("%v: got %+v, want the queues %v", c.own, got, c.want)
+		}
+		if lanes := got[0]; lanes.Concurrency != 5 || lanes.StrictPriority || lanes.TaskCheckInterval != 20*time.Millisecond {
+			t.Errorf("%v: the lanes have %+v", c.own, lanes)
+		}
+		for _, own := range got[1:] {
+			if own.Concurrency != 1 || !own.StrictPriority || own.TaskCheckInterval != 0 {
+				t.Errorf("%v: the program's own server has %+v", c.own, own)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package queues_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -41,7 +42,8 @@ type team struct {
 	log     *slog.Logger
 	warning strings.Builder // what River has logged
 
-	receive func(context.Context) error
+	receive func(context.Context) error // one at a time
+	mail    func(context.Context) error
 	ownJob  func(context.Context) error
 
 	run        func(context.Context, worker.Config) error
@@ -67,12 +69,12 @@ func newTeam(t *testing.T, use func(*team)) *team {
 	b := &team{T: t, db: stores.Postgres(t, stores.Options{Conns: 12, Shared: true}), log: slog.New(slog.DiscardHandler)}
 	b.lanes = []string{services.Unique(t), services.Unique(t)}
 	b.receive = func(context.Context) error { return nil }
-	b.ownJob = b.receive
+	b.mail, b.ownJob = b.receive, b.receive
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[step](reg, "step")
 	inOrder := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(step) string { return "acme" })}
 	waybill.On(reg, "ledger", func(ctx context.Context, _ step) error { return b.receive(ctx) }, waybill.Options{Lane: b.lanes[0], Flow: inOrder})
-	waybill.On(reg, "mail", func(context.Context, step) error { return nil }, waybill.Options{Lane: b.lanes[1]})
+	waybill.On(reg, "mail", func(ctx context.Context, _ step) error { return b.mail(ctx) }, waybill.Options{Lane: b.lanes[1]})
 	b.store = b.db.Open(reg)
 	use(b)
 	return b
@@ -98,13 +100,16 @@ func (b *team) useAsynq() {
 	}
 	b.run = func(ctx context.Context, receivers worker.Config) error {
 		config := hibiken.Config{Queues: map[string]int{own: 2}, Concurrency: 7, ShutdownTimeout: ownShutdownTimeout, LogLevel: hibiken.FatalLevel}
+		config.StrictPriority = true
+		receivers.Slots = cmp.Or(receivers.Slots, 7)
 		defer func() {
 			if len(config.Queues) != 1 {
 				b.Errorf("the team's queues have changed to %v", config.Queues)
 			}
 		}()
 		handler := hibiken.HandlerFunc(func(ctx context.Context, _ *hibiken.Task) error { return b.ownJob(ctx) })
-		connection := services.RedisClient{Client: goredis.NewClient(services.RedisOptions(b.T, url))} // the server closes it
+		connection := services.RedisClient{Client: goredis.NewClient(services.RedisOptions(b.T, url))}
+		defer connection.Close() // in case the server hasn't started
 		return asynq.RunServer(ctx, connection, config, handler, receivers)
 	}
 }
@@ -208,6 +213,83 @@ func TestJoinedConsumerRunsReceiversBesideItsOwnJobs(t *testing.T) {
 		if ownJobs.Load() != 1 || len(b.workers()) != 0 {
 			b.Errorf("the team's handler has run %d times, and %d workers are left", ownJobs.Load(), len(b.workers()))
 		}
+	})
+}
+
+func TestReceiversLeaveTheAsynqServerItsSlots(t *testing.T) {
+	t.Parallel()
+	for name, isOutage := range map[string]bool{"hanging receiver": false, "outage": true} {
+		bubble.Run(t, name, func(t *testing.T) {
+			b := newTeam(t, (*team).useAsynq)
+			var isDown, hasRun atomic.Bool
+			config := b.db.Pool.Config()
+			config.PrepareConn = func(context.Context, *pgx.Conn) (bool, error) {
+				if isDown.Load() {
+					return true, errors.New("connection refused")
+				}
+				return true, nil
+			}
+			b.db.Connect(config)
+			b.store = b.db.Open(b.store.Info().Registry)
+			b.mail = func(ctx context.Context) error {
+				if time.Sleep(3 * time.Second); !isOutage {
+					<-ctx.Done()
+				}
+				return nil
+			}
+			b.ownJob = func(context.Context) error {
+				hasRun.Store(true)
+				return nil
+			}
+			stop := b.start()
+			b.fire(20)
+			time.Sleep(2 * time.Second)
+			isDown.Store(isOutage)
+			time.Sleep(3 * time.Second)
+			b.must(b.enqueueOwn())
+			time.Sleep(3 * time.Second)
+			if !hasRun.Load() {
+				t.Error("the team's task is waiting for the receivers")
+			}
+			isDown.Store(false)
+			b.must(stop())
+		})
+	}
+}
+
+func TestStrictPriorityDoesNotStarveReceivers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useAsynq)
+		b.ownJob = func(context.Context) error {
+			time.Sleep(5 * time.Second)
+			return nil
+		}
+		for range 30 {
+			b.must(b.enqueueOwn())
+		}
+		stop := b.start()
+		b.fire(1)
+		time.Sleep(5 * time.Second)
+		b.wantRows(2, "history WHERE outcome = 'succeeded'")
+		b.must(stop())
+	})
+}
+
+func TestRunServerAcceptsTheAdviceForTransactions(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useAsynq)
+		reg := waybill.NewRegistry("stock")
+		waybill.Declare[step](reg, "step")
+		waybill.OnTx(reg, "reserve", func(context.Context, pgx.Tx, step) error { return nil }, waybill.Options{Lane: b.lanes[0]})
+		st := b.db.Open(reg)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := b.run(ctx, worker.Config{Store: st, Logger: b.log, Slots: 20}); err == nil || !strings.Contains(err.Error(), "use fewer slots") {
+			t.Errorf("got %v", err)
+		}
+		b.must(b.run(ctx, worker.Config{Store: st, Logger: b.log, Slots: 3}))
 	})
 }
 
@@ -315,7 +397,6 @@ func TestJoiningRefusesWhatCannotWork(t *testing.T) {
 		}
 		mux, usual := hibiken.NewServeMux(), worker.Config{Store: b.store}
 		want("pass your mux", asynq.RunServer(t.Context(), nil, hibiken.Config{}, nil, usual))
-		want("leave Slots out", asynq.RunServer(t.Context(), nil, hibiken.Config{Concurrency: 3}, mux, worker.Config{Store: b.store, Slots: 5}))
 		for text, receivers := range map[string]worker.Config{
 			"Store is required":      {},
 			"Backend is set":         {Store: b.store, Backend: b.queue},

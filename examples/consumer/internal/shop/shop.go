@@ -20,7 +20,7 @@ type OrderPlaced struct {
 }
 
 // Registry declares the events and receivers. Each lane has its own relay and its own queue. Each receiver has a concurrency
-// below the workers' 10 slots, so that other work continues if its destination hangs.
+// below the workers' 10 slots, so that other receivers continue if its destination hangs.
 func Registry() *waybill.Registry {
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[OrderPlaced](reg, "order.placed")
