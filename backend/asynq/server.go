@@ -39,7 +39,7 @@ func RunServer(ctx context.Context, redisOpt asynq.RedisConnOpt, config asynq.Co
 	if err != nil {
 		return fmt.Errorf("asynq: %w", err)
 	}
-	return w.Run(ctx, func(ctx context.Context) error {
+	return w.Run(ctx, func(ctx context.Context, _ <-chan struct{}) error {
 		client, ok := redisOpt.MakeRedisClient().(redis.UniversalClient)
 		if !ok {
 			return fmt.Errorf("asynq: %T doesn't make a client of go-redis: use one of Asynq's options", redisOpt)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
 )
@@ -58,7 +59,7 @@ func New(config worker.Config) (*Worker, error) {
 	return g, nil
 }
 
-const releaseTimeout = 5 * time.Second
+const releaseTimeout, abortTimeout = 5 * time.Second, 3 * time.Second
 
 // Deliver gives a message back to the relay if the worker can't run it, as happens to the last ones at a stop. Its
 // delivery would otherwise wait until the relay notices the loss.
@@ -78,20 +79,31 @@ func (g *Worker) Deliver(ctx context.Context, message waybill.Message) error {
 	return err
 }
 
-// Run runs the worker and the consumer until ctx ends or one of them returns, and then waits for both.
-func (g *Worker) Run(ctx context.Context, consume func(context.Context) error) error {
+// Run runs the worker and the consumer until ctx ends or one of them returns, and then waits for both. If the worker has
+// failed, it closes abort, and consume then only has a few seconds: a receiver may still be running, and the process has to
+// exit before another one starts the same delivery.
+func (g *Worker) Run(ctx context.Context, consume func(ctx context.Context, abort <-chan struct{}) error) error {
 	if g.isStarted.Swap(true) {
 		return errors.New("the worker can only run once: create a new one")
 	}
 	ctx, stop := context.WithCancel(ctx)
-	var failure error
+	defer stop()
+	abort, consumed := make(chan struct{}), make(chan error, 1)
 	go func() {
-		defer close(g.ended)
 		defer stop()
-		failure = g.worker.Run(ctx)
+		consumed <- consume(ctx, abort)
 	}()
-	err := consume(ctx)
+	failure := g.worker.Run(ctx)
+	close(g.ended)
 	stop()
-	<-g.ended
-	return errors.Join(err, failure)
+	if failure == nil || errors.As(failure, new(registrar.Refusal)) { // no receiver is running
+		return errors.Join(<-consumed, failure)
+	}
+	close(abort)
+	select {
+	case err := <-consumed:
+		return errors.Join(err, failure)
+	case <-time.After(abortTimeout):
+		return failure
+	}
 }

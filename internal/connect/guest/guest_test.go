@@ -34,7 +34,7 @@ func TestMessageThatArrivesAfterTheStopGoesBackToTheRelay(t *testing.T) {
 		check(err)
 
 		failure := errors.New("the consumer has failed")
-		err = w.Run(t.Context(), func(context.Context) error {
+		err = w.Run(t.Context(), func(context.Context, <-chan struct{}) error {
 			time.Sleep(time.Second)
 			return failure
 		})

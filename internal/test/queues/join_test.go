@@ -129,6 +129,7 @@ func (b *team) useRiver() {
 			Queues: map[string]riverqueue.QueueConfig{"default": {MaxWorkers: 2}}, Workers: riverqueue.NewWorkers(), JobTimeout: ownJobTimeout,
 			Logger: slog.New(slog.NewTextHandler(&b.warning, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		}
+		config.RescueStuckJobsAfter = ownJobTimeout + 15*time.Second
 		riverqueue.AddWorker(config.Workers, riverqueue.WorkFunc(func(ctx context.Context, _ *riverqueue.Job[ownArgs]) error { return b.ownJob(ctx) }))
 		receivers.Slots = 7
 		var run func(context.Context) error
@@ -383,6 +384,87 @@ func TestWorkerStopsWithItsRiverClient(t *testing.T) {
 		time.Sleep(time.Second)
 		b.wantRows(0, "process WHERE kind = 'worker'")
 		b.must(stop())
+	})
+}
+
+func TestRiverClientReportsAHangingReceiverBeforeItStartsAgain(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useRiver)
+		hang := make(chan struct{})
+		var isCancelled atomic.Bool
+		b.receive = func(context.Context) error {
+			<-hang
+			return nil
+		}
+		b.ownJob = func(ctx context.Context) error {
+			<-ctx.Done()
+			isCancelled.Store(errors.Is(ctx.Err(), context.Canceled))
+			return b.receive(ctx)
+		}
+		stop := b.start()
+		b.fire(1)
+		b.must(b.enqueueOwn())
+		time.Sleep(3 * time.Second)
+		began := time.Now()
+		err := stop()
+		if took := time.Since(began); err == nil || !strings.Contains(err.Error(), "exit the process now") || took > b.drain+8*time.Second {
+			t.Errorf("got %v after %s", err, took)
+		}
+		if !isCancelled.Load() {
+			t.Error("the team's job wasn't cancelled before the exit")
+		}
+		close(hang)
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestRiversHardStopDrainsReceivers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useRiver)
+		b.receive = func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		stop := b.start()
+		b.fire(1)
+		time.Sleep(3 * time.Second)
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		_ = b.client.StopAndCancel(ended) // waiting would hold River's mutex, and with it the simulated clock
+		time.Sleep(b.drain + time.Second)
+		b.wantRows(1, "delivery WHERE taken_at IS NULL AND attempts = 0")
+		b.wantRows(0, "process WHERE kind = 'worker'")
+		b.must(stop())
+	})
+}
+
+func TestRiversStopsEndAlthoughAJobHangs(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useRiver)
+		hang := make(chan struct{})
+		b.ownJob = func(context.Context) error {
+			<-hang
+			return nil
+		}
+		stop := b.start()
+		b.must(b.enqueueOwn())
+		time.Sleep(3 * time.Second)
+		stopped := make(chan error)
+		go func() { stopped <- stop() }()
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := b.client.StopAndCancel(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("StopAndCancel: got %v", err)
+		}
+		if err := <-stopped; err == nil || !strings.Contains(err.Error(), "jobs are still running") {
+			t.Errorf("run: got %v", err)
+		}
+		close(hang)
+		time.Sleep(time.Minute)
 	})
 }
 
