@@ -5,8 +5,10 @@
 package guest
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -24,6 +26,7 @@ type Worker struct {
 
 	worker    *worker.Worker
 	store     store.Store
+	records   *registrar.Registrar
 	isStarted atomic.Bool
 	ended     chan struct{} // closed when the worker has stopped
 }
@@ -56,6 +59,8 @@ func New(config worker.Config) (*Worker, error) {
 	for _, lane := range config.Lanes {
 		g.Queues = append(g.Queues, info.Queue(lane))
 	}
+	receivers := slices.DeleteFunc(info.Registry.Receivers(""), func(r *waybill.Receiver) bool { return !slices.Contains(config.Lanes, r.Lane) })
+	g.records = registrar.New(config.Store, cmp.Or(config.Logger, slog.Default()), receivers)
 	return g, nil
 }
 
@@ -86,6 +91,9 @@ func (g *Worker) Run(ctx context.Context, consume func(ctx context.Context, abor
 	if g.isStarted.Swap(true) {
 		return errors.New("the worker can only run once: create a new one")
 	}
+	if err := g.check(ctx); err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	abort, consumed := make(chan struct{}), make(chan error, 1)
@@ -106,4 +114,13 @@ func (g *Worker) Run(ctx context.Context, consume func(ctx context.Context, abor
 	case <-time.After(abortTimeout):
 		return failure
 	}
+}
+
+// check refuses the process as the worker would, but before the consumer has fetched any of the program's own jobs. If the
+// database doesn't answer within seconds, those jobs may start, and the worker checks again later.
+func (g *Worker) check(ctx context.Context) error {
+	ctx, refuse, refusal := registrar.Refusable(ctx)
+	g.records.Refuse = refuse
+	g.records.Start(ctx)
+	return refusal()
 }

@@ -374,6 +374,35 @@ func TestJoinedConsumerStopsIfItsWorkerIsRefused(t *testing.T) {
 	})
 }
 
+func TestRefusedWorkerLeavesTheTeamsJobs(t *testing.T) {
+	eachTeam(t, func(b *team) {
+		b.must(b.start()())
+		b.ownJob = func(context.Context) error {
+			b.Error("the team's job has started")
+			return nil
+		}
+		b.fire(1)
+		b.must(b.enqueueOwn())
+		reg := waybill.NewRegistry("shop")
+		waybill.Declare[step](reg, "step")
+		waybill.On(reg, "renamed", func(context.Context, step) error { return nil }, waybill.Options{Lane: b.lanes[1]})
+		config := b.db.Pool.Config()
+		config.PrepareConn = func(context.Context, *pgx.Conn) (bool, error) {
+			time.Sleep(100 * time.Millisecond) // the check takes a while
+			return true, nil
+		}
+		pool := b.db.Pool
+		b.db.Connect(config)
+		st := b.db.Open(reg)
+		b.db.Pool = pool
+		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+		defer cancel()
+		if err := b.run(ctx, worker.Config{Store: st, Logger: b.log}); err == nil || !strings.Contains(err.Error(), "add Rename") {
+			b.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestWorkerStopsWithItsRiverClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
