@@ -278,3 +278,15 @@ func TestQueueThatEndsByItselfEndsTheWorker(t *testing.T) {
 		}
 	})
 }
+
+func TestRunRefusesAWorkerThatCannotGetMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := worker.Run(ctx, worker.Config{Store: memstore.New(t, waybill.NewRegistry("shop"))})
+		if err == nil || !strings.Contains(err.Error(), "Config.Backend is required") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
