@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"os/signal"
 	"time"
 
 	"github.com/hibiken/asynq"
@@ -23,6 +25,11 @@ import (
 // RunServer runs your own Asynq server, with Waybill's receivers beside your tasks, until ctx is cancelled or the worker
 // fails. It replaces asynq.NewServer and the server's Run, and returns once your tasks and the receivers have stopped. You
 // still need a relay for each lane.
+//
+// As with Run, SIGTSTP makes it stop fetching. It leaves SIGINT and SIGTERM to you, so tie ctx to them:
+//
+//	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+//	defer stop()
 //
 // Your queues, their priorities, your Concurrency and your timeouts stay as they are. A second server with the same Redis
 // client reads the lanes' queues, so receivers never take a slot from your tasks, even if they hang or their database is
@@ -54,10 +61,18 @@ func RunServer(ctx context.Context, redisOpt asynq.RedisConnOpt, config asynq.Co
 }
 
 func serve(ctx context.Context, server *asynq.Server, handler asynq.Handler) error {
+	quiet := make(chan os.Signal, 1)
+	notifyQuietStop(quiet)
+	defer signal.Stop(quiet)
 	if err := server.Start(handler); err != nil {
 		return err
 	}
-	<-ctx.Done()
+	select {
+	case <-quiet:
+		server.Stop()
+		<-ctx.Done()
+	case <-ctx.Done():
+	}
 	server.Shutdown()
 	return nil
 }

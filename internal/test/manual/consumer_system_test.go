@@ -67,6 +67,10 @@ func TestConsumerExample(t *testing.T) {
 			for _, text := range want {
 				poll.Until(t, text, func() bool { return strings.Contains(consumer.Log(), text) || !consumer.Running() })
 			}
+			if name == "asynq" { // Asynq's quiet stop, for the shop's server and that of the lanes
+				consumer.Signal(syscall.SIGTSTP)
+				poll.Until(t, "the quiet stop", func() bool { return strings.Count(consumer.Log(), "Processor stopped") == 2 })
+			}
 			ran := consumer.Running()
 			consumer.Signal(syscall.SIGTERM)
 			if !ran || !consumer.Wait(time.Minute) || consumer.Status() != 0 {

@@ -1,0 +1,7 @@
+//go:build !unix
+
+package asynq
+
+import "os"
+
+func notifyQuietStop(chan<- os.Signal) {}
