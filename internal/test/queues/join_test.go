@@ -1,6 +1,7 @@
 package queues_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -41,7 +42,8 @@ type team struct {
 	log     *slog.Logger
 	warning strings.Builder // what River has logged
 
-	receive func(context.Context) error
+	receive func(context.Context) error // one at a time
+	mail    func(context.Context) error
 	ownJob  func(context.Context) error
 
 	run        func(context.Context, worker.Config) error
@@ -67,12 +69,12 @@ func newTeam(t *testing.T, use func(*team)) *team {
 	b := &team{T: t, db: stores.Postgres(t, stores.Options{Conns: 12, Shared: true}), log: slog.New(slog.DiscardHandler)}
 	b.lanes = []string{services.Unique(t), services.Unique(t)}
 	b.receive = func(context.Context) error { return nil }
-	b.ownJob = b.receive
+	b.mail, b.ownJob = b.receive, b.receive
 	reg := waybill.NewRegistry("shop")
 	waybill.Declare[step](reg, "step")
 	inOrder := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(step) string { return "acme" })}
 	waybill.On(reg, "ledger", func(ctx context.Context, _ step) error { return b.receive(ctx) }, waybill.Options{Lane: b.lanes[0], Flow: inOrder})
-	waybill.On(reg, "mail", func(context.Context, step) error { return nil }, waybill.Options{Lane: b.lanes[1]})
+	waybill.On(reg, "mail", func(ctx context.Context, _ step) error { return b.mail(ctx) }, waybill.Options{Lane: b.lanes[1]})
 	b.store = b.db.Open(reg)
 	use(b)
 	return b
@@ -98,13 +100,16 @@ func (b *team) useAsynq() {
 	}
 	b.run = func(ctx context.Context, receivers worker.Config) error {
 		config := hibiken.Config{Queues: map[string]int{own: 2}, Concurrency: 7, ShutdownTimeout: ownShutdownTimeout, LogLevel: hibiken.FatalLevel}
+		config.StrictPriority = true
+		receivers.Slots = cmp.Or(receivers.Slots, 7)
 		defer func() {
 			if len(config.Queues) != 1 {
 				b.Errorf("the team's queues have changed to %v", config.Queues)
 			}
 		}()
 		handler := hibiken.HandlerFunc(func(ctx context.Context, _ *hibiken.Task) error { return b.ownJob(ctx) })
-		connection := services.RedisClient{Client: goredis.NewClient(services.RedisOptions(b.T, url))} // the server closes it
+		connection := services.RedisClient{Client: goredis.NewClient(services.RedisOptions(b.T, url))}
+		defer connection.Close() // in case the server hasn't started
 		return asynq.RunServer(ctx, connection, config, handler, receivers)
 	}
 }
@@ -124,6 +129,7 @@ func (b *team) useRiver() {
 			Queues: map[string]riverqueue.QueueConfig{"default": {MaxWorkers: 2}}, Workers: riverqueue.NewWorkers(), JobTimeout: ownJobTimeout,
 			Logger: slog.New(slog.NewTextHandler(&b.warning, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		}
+		config.RescueStuckJobsAfter = ownJobTimeout + 15*time.Second
 		riverqueue.AddWorker(config.Workers, riverqueue.WorkFunc(func(ctx context.Context, _ *riverqueue.Job[ownArgs]) error { return b.ownJob(ctx) }))
 		receivers.Slots = 7
 		var run func(context.Context) error
@@ -211,6 +217,83 @@ func TestJoinedConsumerRunsReceiversBesideItsOwnJobs(t *testing.T) {
 	})
 }
 
+func TestReceiversLeaveTheAsynqServerItsSlots(t *testing.T) {
+	t.Parallel()
+	for name, isOutage := range map[string]bool{"hanging receiver": false, "outage": true} {
+		bubble.Run(t, name, func(t *testing.T) {
+			b := newTeam(t, (*team).useAsynq)
+			var isDown, hasRun atomic.Bool
+			config := b.db.Pool.Config()
+			config.PrepareConn = func(context.Context, *pgx.Conn) (bool, error) {
+				if isDown.Load() {
+					return true, errors.New("connection refused")
+				}
+				return true, nil
+			}
+			b.db.Connect(config)
+			b.store = b.db.Open(b.store.Info().Registry)
+			b.mail = func(ctx context.Context) error {
+				if time.Sleep(3 * time.Second); !isOutage {
+					<-ctx.Done()
+				}
+				return nil
+			}
+			b.ownJob = func(context.Context) error {
+				hasRun.Store(true)
+				return nil
+			}
+			stop := b.start()
+			b.fire(20)
+			time.Sleep(2 * time.Second)
+			isDown.Store(isOutage)
+			time.Sleep(3 * time.Second)
+			b.must(b.enqueueOwn())
+			time.Sleep(3 * time.Second)
+			if !hasRun.Load() {
+				t.Error("the team's task is waiting for the receivers")
+			}
+			isDown.Store(false)
+			b.must(stop())
+		})
+	}
+}
+
+func TestStrictPriorityDoesNotStarveReceivers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useAsynq)
+		b.ownJob = func(context.Context) error {
+			time.Sleep(5 * time.Second)
+			return nil
+		}
+		for range 30 {
+			b.must(b.enqueueOwn())
+		}
+		stop := b.start()
+		b.fire(1)
+		time.Sleep(5 * time.Second)
+		b.wantRows(2, "history WHERE outcome = 'succeeded'")
+		b.must(stop())
+	})
+}
+
+func TestRunServerAcceptsTheAdviceForTransactions(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useAsynq)
+		reg := waybill.NewRegistry("stock")
+		waybill.Declare[step](reg, "step")
+		waybill.OnTx(reg, "reserve", func(context.Context, pgx.Tx, step) error { return nil }, waybill.Options{Lane: b.lanes[0]})
+		st := b.db.Open(reg)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := b.run(ctx, worker.Config{Store: st, Logger: b.log, Slots: 20}); err == nil || !strings.Contains(err.Error(), "use fewer slots") {
+			t.Errorf("got %v", err)
+		}
+		b.must(b.run(ctx, worker.Config{Store: st, Logger: b.log, Slots: 3}))
+	})
+}
+
 func TestJoinedReceiverOutlastsTheTeamsTimeout(t *testing.T) {
 	eachTeam(t, func(b *team) {
 		b.receive = func(ctx context.Context) error {
@@ -291,6 +374,35 @@ func TestJoinedConsumerStopsIfItsWorkerIsRefused(t *testing.T) {
 	})
 }
 
+func TestRefusedWorkerLeavesTheTeamsJobs(t *testing.T) {
+	eachTeam(t, func(b *team) {
+		b.must(b.start()())
+		b.ownJob = func(context.Context) error {
+			b.Error("the team's job has started")
+			return nil
+		}
+		b.fire(1)
+		b.must(b.enqueueOwn())
+		reg := waybill.NewRegistry("shop")
+		waybill.Declare[step](reg, "step")
+		waybill.On(reg, "renamed", func(context.Context, step) error { return nil }, waybill.Options{Lane: b.lanes[1]})
+		config := b.db.Pool.Config()
+		config.PrepareConn = func(context.Context, *pgx.Conn) (bool, error) {
+			time.Sleep(100 * time.Millisecond) // the check takes a while
+			return true, nil
+		}
+		pool := b.db.Pool
+		b.db.Connect(config)
+		st := b.db.Open(reg)
+		b.db.Pool = pool
+		ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+		defer cancel()
+		if err := b.run(ctx, worker.Config{Store: st, Logger: b.log}); err == nil || !strings.Contains(err.Error(), "add Rename") {
+			b.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestWorkerStopsWithItsRiverClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -301,6 +413,87 @@ func TestWorkerStopsWithItsRiverClient(t *testing.T) {
 		time.Sleep(time.Second)
 		b.wantRows(0, "process WHERE kind = 'worker'")
 		b.must(stop())
+	})
+}
+
+func TestRiverClientReportsAHangingReceiverBeforeItStartsAgain(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useRiver)
+		hang := make(chan struct{})
+		var isCancelled atomic.Bool
+		b.receive = func(context.Context) error {
+			<-hang
+			return nil
+		}
+		b.ownJob = func(ctx context.Context) error {
+			<-ctx.Done()
+			isCancelled.Store(errors.Is(ctx.Err(), context.Canceled))
+			return b.receive(ctx)
+		}
+		stop := b.start()
+		b.fire(1)
+		b.must(b.enqueueOwn())
+		time.Sleep(3 * time.Second)
+		began := time.Now()
+		err := stop()
+		if took := time.Since(began); err == nil || !strings.Contains(err.Error(), "exit the process now") || took > b.drain+8*time.Second {
+			t.Errorf("got %v after %s", err, took)
+		}
+		if !isCancelled.Load() {
+			t.Error("the team's job wasn't cancelled before the exit")
+		}
+		close(hang)
+		time.Sleep(time.Minute)
+	})
+}
+
+func TestRiversHardStopDrainsReceivers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useRiver)
+		b.receive = func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		stop := b.start()
+		b.fire(1)
+		time.Sleep(3 * time.Second)
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		_ = b.client.StopAndCancel(ended) // waiting would hold River's mutex, and with it the simulated clock
+		time.Sleep(b.drain + time.Second)
+		b.wantRows(1, "delivery WHERE taken_at IS NULL AND attempts = 0")
+		b.wantRows(0, "process WHERE kind = 'worker'")
+		b.must(stop())
+	})
+}
+
+func TestRiversStopsEndAlthoughAJobHangs(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useRiver)
+		hang := make(chan struct{})
+		b.ownJob = func(context.Context) error {
+			<-hang
+			return nil
+		}
+		stop := b.start()
+		b.must(b.enqueueOwn())
+		time.Sleep(3 * time.Second)
+		stopped := make(chan error)
+		go func() { stopped <- stop() }()
+		time.Sleep(time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := b.client.StopAndCancel(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("StopAndCancel: got %v", err)
+		}
+		if err := <-stopped; err == nil || !strings.Contains(err.Error(), "jobs are still running") {
+			t.Errorf("run: got %v", err)
+		}
+		close(hang)
+		time.Sleep(time.Minute)
 	})
 }
 
@@ -315,7 +508,6 @@ func TestJoiningRefusesWhatCannotWork(t *testing.T) {
 		}
 		mux, usual := hibiken.NewServeMux(), worker.Config{Store: b.store}
 		want("pass your mux", asynq.RunServer(t.Context(), nil, hibiken.Config{}, nil, usual))
-		want("leave Slots out", asynq.RunServer(t.Context(), nil, hibiken.Config{Concurrency: 3}, mux, worker.Config{Store: b.store, Slots: 5}))
 		for text, receivers := range map[string]worker.Config{
 			"Store is required":      {},
 			"Backend is set":         {Store: b.store, Backend: b.queue},
