@@ -34,6 +34,7 @@ import (
 // Your queues, their priorities, your Concurrency and your timeouts stay as they are. A second server with the same Redis
 // client reads the lanes' queues, so receivers never take a slot from your tasks, even if they hang or their database is
 // down. StrictPriority only orders your own queues, while the lanes take turns with a weight of 1, unless config lists them.
+// Keep your own tasks out of the lanes' queues, or they run in that second server.
 //
 // In receivers, only Store is required. Slots is how many run at a time, and their Drain defaults to a little less than the
 // ShutdownTimeout. Their messages don't pass through handler, so to wrap them, set Middleware.
