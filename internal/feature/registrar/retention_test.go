@@ -40,7 +40,7 @@ func (w *town) wantKeep(service string, want time.Duration) {
 }
 
 func TestAnEventsLongRetentionOutlastsTheWorkerThatDeclaresIt(t *testing.T) {
-	inTown(t, func(w *town) {
+	inSmallTown(t, func(w *town) {
 		w.start("shop", unrelated("api"))
 		worker := w.start("shop", w.receiver("mail"), keepsOrders(7*year, ""))
 		if err := registrar.EndRetention(w.Context(), w.tool, "shop", "order.placed"); !strings.Contains(fmt.Sprint(err), "still declares") {
@@ -79,7 +79,7 @@ func TestAnEventsFirstRetentionWaitsForTheProcessesWithoutOne(t *testing.T) {
 		when waybill.Deletion
 	}{"Keep": {keep: time.Hour}, "Delete": {time.Hour, waybill.WhenSettled}} {
 		t.Run(name, func(t *testing.T) {
-			inTown(t, func(w *town) {
+			inSmallTown(t, func(w *town) {
 				production := w.start("shop", w.receiver("mail"))
 				time.Sleep(time.Second)
 				shorter := w.start("shop", w.receiver("mail"), keepsOrders(c.keep, c.when))

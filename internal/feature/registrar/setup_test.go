@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -36,9 +37,17 @@ type town struct {
 
 func inTown(t *testing.T, test func(*town)) {
 	t.Parallel()
-	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		test(&town{T: t, db: db, tool: db.Open(waybill.NewRegistry("")), runs: map[string][]int{}})
-	}, stores.Options{Shared: true, Conns: 8})
+	stores.Each(t, func(t *testing.T, db *stores.Database) { test(newTown(t, db)) }, stores.Options{Shared: true, Conns: 8})
+}
+
+// inSmallTown only uses SQLite. It is for rules without SQL of their own, whose tests keep processes running for long.
+func inSmallTown(t *testing.T, test func(*town)) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) { test(newTown(t, stores.SQLite(t, stores.Options{Shared: true}))) })
+}
+
+func newTown(t *testing.T, db *stores.Database) *town {
+	return &town{T: t, db: db, tool: db.Open(waybill.NewRegistry("")), runs: map[string][]int{}}
 }
 
 func (w *town) must(err error) {
