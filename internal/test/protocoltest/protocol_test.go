@@ -218,7 +218,7 @@ func registry() *waybill.Registry {
 			return nil, nil
 		}
 		return []waybill.Target{{Name: "only"}}, nil
-	}, run)
+	}, run, waybill.Options{Lease: 5 * time.Minute}) // the default depends on the store
 	return reg
 }
 
