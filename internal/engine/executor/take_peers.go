@@ -13,7 +13,8 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// peers is a copy of the process table. It explains messages that the worker cannot take, and only these cause a read.
+// peers is a copy of the process table. It is only read for a message that the worker cannot take, and before it
+// fetches ahead.
 type peers struct {
 	mu     sync.Mutex
 	all    []store.Process // nil if the database has not answered

@@ -24,7 +24,6 @@ const (
 	taskGroup       protowire.Number = 14
 	taskHeaders     protowire.Number = 15
 
-	// ServerInfo and WorkerInfo begin with the same three fields.
 	processHost protowire.Number = 1
 	processPID  protowire.Number = 2
 	processID   protowire.Number = 3
@@ -33,14 +32,6 @@ const (
 	serverQueues  protowire.Number = 5
 	serverStatus  protowire.Number = 7
 	serverStarted protowire.Number = 8
-	serverRunning protowire.Number = 9
-
-	workerTaskID   protowire.Number = 4
-	workerTaskType protowire.Number = 5
-	workerPayload  protowire.Number = 6
-	workerQueue    protowire.Number = 7
-	workerStarted  protowire.Number = 8
-	workerDeadline protowire.Number = 9
 )
 
 // fieldNumbers has the same fields by their names, for Verify.
@@ -60,24 +51,13 @@ var fieldNumbers = map[string]protowire.Number{
 	"TaskMessage.group_key":      taskGroup,
 	"TaskMessage.headers":        taskHeaders,
 
-	"ServerInfo.host":                processHost,
-	"ServerInfo.pid":                 processPID,
-	"ServerInfo.server_id":           processID,
-	"ServerInfo.concurrency":         serverSlots,
-	"ServerInfo.queues":              serverQueues,
-	"ServerInfo.status":              serverStatus,
-	"ServerInfo.start_time":          serverStarted,
-	"ServerInfo.active_worker_count": serverRunning,
-
-	"WorkerInfo.host":         processHost,
-	"WorkerInfo.pid":          processPID,
-	"WorkerInfo.server_id":    processID,
-	"WorkerInfo.task_id":      workerTaskID,
-	"WorkerInfo.task_type":    workerTaskType,
-	"WorkerInfo.task_payload": workerPayload,
-	"WorkerInfo.queue":        workerQueue,
-	"WorkerInfo.start_time":   workerStarted,
-	"WorkerInfo.deadline":     workerDeadline,
+	"ServerInfo.host":        processHost,
+	"ServerInfo.pid":         processPID,
+	"ServerInfo.server_id":   processID,
+	"ServerInfo.concurrency": serverSlots,
+	"ServerInfo.queues":      serverQueues,
+	"ServerInfo.status":      serverStatus,
+	"ServerInfo.start_time":  serverStarted,
 }
 
 // The fields that protobuf itself defines, for an entry of a map and for a Timestamp.

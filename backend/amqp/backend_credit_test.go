@@ -20,7 +20,14 @@ type OneSlot chan struct{}
 func (w OneSlot) Lose()         { close(w) }
 func (OneSlot) NeedsLine() bool { return false }
 
-func (w OneSlot) Changed() <-chan struct{} { return w }
+func (w OneSlot) Changed() <-chan struct{} {
+	select {
+	case <-w:
+		return nil
+	default:
+		return w
+	}
+}
 
 func (w OneSlot) Room(held int) (int, bool) {
 	select {
