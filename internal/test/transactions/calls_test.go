@@ -259,7 +259,8 @@ var notWrites = regexp.MustCompile(`^(` + strings.Join([]string{
 	// These create tables on connections of their own.
 	`(\w+\.)?(Store\.)?(Migrate|Drop|Open|OpenTx)`,
 	// These belong to relays, workers and queues, whose work is never part of the program's transaction.
-	`\w+\.(\w+\.)?Run`, `\w+\.(Backend|Queue)\.\w+`, `relay\.Relay\.Once`, `worker\.Worker\.Deliver`, `waybill\.(Take|Lease\.Keep)`, `Store\.Notify`,
+	`\w+\.(\w+\.)?Run`, `asynq\.RunServer`,
+	`\w+\.(Backend|Queue)\.\w+`, `relay\.Relay\.Once`, `worker\.Worker\.Deliver`, `waybill\.(Take|Lease\.Keep)`, `Store\.Notify`,
 	// Package join tests the wrappers.
 	`(postgres|sqltx)\.DB\.\w+`,
 }, "|") + `)$`)
