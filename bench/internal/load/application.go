@@ -45,7 +45,11 @@ func (l Load) Drain(ctx context.Context, s system.System) (Sample, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := r.placeOrders(ctx, app); err != nil {
+		place := r.placeOrders
+		if l.Bulk {
+			place = r.addInBulk
+		}
+		if err := place(ctx, app); err != nil {
 			return nil, err
 		}
 		r.network.delay.Store(int64(l.Delay))
@@ -150,6 +154,20 @@ func (r *run) placeOrders(ctx context.Context, app system.Instance) error {
 	return write(ctx, upTo(r.Jobs), func(ctx context.Context) error {
 		_, err := r.placeOrder(ctx, app)
 		return err
+	})
+}
+
+// addInBulk adds the jobs without their business rows, a batch in each transaction. It only works on PostgreSQL.
+func (r *run) addInBulk(ctx context.Context, app system.Instance) error {
+	var last atomic.Int64
+	return write(ctx, upTo((r.Jobs+batch-1)/batch), func(ctx context.Context) error {
+		end := int(last.Add(batch))
+		return pgx.BeginFunc(ctx, r.env.Pool, func(tx pgx.Tx) (err error) {
+			for id := end - batch; id < min(end, r.Jobs) && err == nil; id++ {
+				err = app.Add(ctx, tx, r.order(id))
+			}
+			return err
+		})
 	})
 }
 

@@ -18,6 +18,7 @@ func (l Load) Consume(ctx context.Context, s system.System) (Sample, error) {
 	return l.measure(ctx, func(ctx context.Context, r *run) (Sample, error) {
 		first, jobs := sync.OnceValue(time.Now), newCountdown(l.Jobs)
 		r.env.Receive = func([]byte) { first() }
+		r.env.AMQP = l.AMQP      // only the database is far away
 		r.network.delay.Store(0) // until the backlog is there
 		app, err := r.open(ctx, s, jobs.count)
 		if err != nil {

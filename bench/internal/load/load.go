@@ -29,15 +29,19 @@ type Load struct {
 	Jobs      int
 	Slots     int
 	Replicas  int               // in Fleet and Lone
-	Pooled    bool              // the replicas of Lone connect through PgBouncer
+	Pooled    bool              // PostgreSQL is behind PgBouncer
 	Work      time.Duration     // of one job
-	Delay     time.Duration     // of each answer of the database and Redis
+	Delay     time.Duration     // of each answer of a server
 	Length    time.Duration     // of a measurement of latency or of an idle system
 	Payloads  []json.RawMessage // used in rotation; nil for small generated ones
 	NoWindow  bool
-	Ordered   bool          // all jobs have one ordered key
+	Keys      int           // how many ordered keys the jobs have, or 0 for no order
+	Lanes     bool          // three instead of one
+	Bulk      bool          // Drain adds its backlog in large transactions, to save time
 	TaskCheck time.Duration // the TaskCheckInterval of Asynq's server in Drain
 	Profile   string        // the file for a CPU profile
+
+	CountsTrips bool // the samples have RoundTrips; only on PostgreSQL
 
 	shared      *run // has the database to use instead of an empty one
 	countsPages bool
@@ -49,6 +53,7 @@ type run struct {
 	env      system.Env
 	database string // its URL
 	network  network
+	trips    trips
 	// threads has each thread of the machine. Ended threads stay, or the sum of their times would fall during a run.
 	threads map[string]thread
 	// metering is the CPU time spent on reading the costs, which would distort a run of a few hundred jobs.
@@ -56,7 +61,7 @@ type run struct {
 }
 
 func (l Load) newRun() *run {
-	env := system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots, Ordered: l.Ordered}
+	env := system.Env{Redis: l.Redis, AMQP: l.AMQP, Name: "bench_" + scratch.Random(), Slots: l.Slots, Keys: l.Keys, Lanes: l.Lanes}
 	return &run{Load: l, env: env, threads: map[string]thread{}}
 }
 
@@ -90,11 +95,17 @@ func (r *run) connect(ctx context.Context) (err error) {
 	if r.database, err = r.env.Database(ctx, r.Postgres); err != nil {
 		return err
 	}
+	if err := r.addPooler(); err != nil {
+		return err
+	}
 	config, err := pgxpool.ParseConfig(r.database)
 	if err != nil {
 		return errors.New("the URL of PostgreSQL is not valid")
 	}
 	config.MaxConns = poolSize
+	if r.CountsTrips {
+		config.ConnConfig.Tracer = &r.trips
+	}
 	if r.env.Pool, err = pgxpool.NewWithConfig(ctx, config); err != nil {
 		return err
 	}

@@ -18,21 +18,23 @@ type network struct {
 	delay atomic.Int64 // in nanoseconds
 }
 
-// addDelay replaces the URLs of the database and Redis with those of proxies, if the run has a Delay.
+// addDelay replaces the URLs of the servers with those of proxies, if the run has a Delay.
 func (r *run) addDelay() (err error) {
 	if r.Delay == 0 {
 		return nil
 	}
-	database := &r.Postgres
+	servers := []*string{&r.Redis, &r.AMQP}
 	if r.OnMySQL {
-		database = &r.MySQL
+		servers = append(servers, &r.MySQL)
+	} else if !r.Pooled { // otherwise addPooler puts the delay in front of PgBouncer
+		servers = append(servers, &r.Postgres)
 	}
-	for _, server := range []*string{database, &r.Redis} {
+	for _, server := range servers {
 		if *server, err = r.network.proxy(&r.env.Cleanup, *server); err != nil {
 			return err
 		}
 	}
-	r.env.Redis = r.Redis
+	r.env.Redis, r.env.AMQP = r.Redis, r.AMQP
 	r.network.delay.Store(int64(r.Delay))
 	return nil
 }

@@ -55,7 +55,7 @@ func (l Load) LoneAndOrdered(ctx context.Context, s system.System) (Sample, erro
 
 // keyIdle varies the length of the jobs, so that they can't fall into step with a poll.
 func (l Load) keyIdle(ctx context.Context, s system.System) (Sample, error) {
-	l.Ordered, l.Jobs = true, 2+int(l.Length.Seconds()/2)
+	l.Keys, l.Jobs = 1, 2+int(l.Length.Seconds()/2)
 	jobs := newCountdown(l.Jobs)
 	var mu sync.Mutex
 	var ended time.Time
@@ -96,13 +96,9 @@ type deployment struct {
 func (l Load) onReplicas(
 	ctx context.Context, s system.System, receive func([]byte), f func(context.Context, *deployment) (Sample, error),
 ) (Sample, error) {
-	delay := l.Delay
-	l.Delay = 0 // measure would put the delay between PgBouncer and the database
 	return l.measure(ctx, func(ctx context.Context, r *run) (sample Sample, err error) {
 		d := &deployment{run: r, system: s}
-		if err := d.route(); err != nil {
-			return nil, err
-		}
+		r.network.delay.Store(0) // until the tables are there
 		var serve []func(context.Context) error
 		for i := range l.Replicas {
 			if err := d.addReplica(ctx, receive); err != nil {
@@ -113,7 +109,7 @@ func (l Load) onReplicas(
 				return d.apps[i].Serve(ctx)
 			})
 		}
-		r.network.delay.Store(int64(delay))
+		r.network.delay.Store(int64(l.Delay))
 		err = during(ctx, system.Together(serve...), func(ctx context.Context) (err error) {
 			sleep(ctx, time.Second+l.Length/10) // the replicas find out whether they get notifications
 			sample, err = f(ctx, d)
@@ -123,32 +119,31 @@ func (l Load) onReplicas(
 	})
 }
 
-// route replaces the servers' URLs with ones that lead through the slow network, and through PgBouncer if the run is Pooled.
-func (d *deployment) route() (err error) {
-	if d.Pooled {
-		config := pgbouncer.Config{Postgres: d.database, Mode: "transaction", Connections: pgbouncer.DefaultConnections}
-		if config.Dir, err = os.MkdirTemp("", "waybill-bench-"); err != nil {
-			return err
-		}
-		d.env.OnEnd(func(context.Context) error { return os.RemoveAll(config.Dir) })
-		pooled, stop, err := config.Start()
-		if err != nil {
-			return err
-		}
-		d.env.OnEnd(func(context.Context) error {
-			if crashes := stop(); len(crashes) > 0 {
-				return fmt.Errorf("PgBouncer crashed during the measurement: %s", crashes[0])
-			}
-			return nil
-		})
-		d.database = withParameter(pooled, "default_query_exec_mode=cache_describe") // as the manual advises
+// addPooler replaces the database's URL with one that leads through PgBouncer, if the run is Pooled.
+func (r *run) addPooler() (err error) {
+	if !r.Pooled {
+		return nil
 	}
-	for _, server := range []*string{&d.database, &d.Redis, &d.AMQP} {
-		if *server, err = d.network.proxy(&d.env.Cleanup, *server); err != nil {
-			return err
-		}
+	config := pgbouncer.Config{Postgres: r.database, Mode: "transaction", Connections: pgbouncer.DefaultConnections}
+	if config.Dir, err = os.MkdirTemp("", "waybill-bench-"); err != nil {
+		return err
 	}
-	return nil
+	r.env.OnEnd(func(context.Context) error { return os.RemoveAll(config.Dir) })
+	pooled, stop, err := config.Start()
+	if err != nil {
+		return err
+	}
+	r.env.OnEnd(func(context.Context) error {
+		if crashes := stop(); len(crashes) > 0 {
+			return fmt.Errorf("PgBouncer crashed during the measurement: %s", crashes[0])
+		}
+		return nil
+	})
+	r.database = withParameter(pooled, "default_query_exec_mode=cache_describe") // as the manual advises
+	if r.Delay > 0 {
+		r.database, err = r.network.proxy(&r.env.Cleanup, r.database)
+	}
+	return err
 }
 
 func (d *deployment) addReplica(ctx context.Context, receive func([]byte)) error {
@@ -162,7 +157,7 @@ func (d *deployment) addReplica(ctx context.Context, receive func([]byte)) error
 		return err
 	}
 	env := &system.Env{
-		Pool: pool, Redis: d.Redis, AMQP: d.AMQP, Name: d.env.Name, Slots: d.Slots, Ordered: d.Ordered,
+		Pool: pool, Redis: d.Redis, AMQP: d.AMQP, Name: d.env.Name, Slots: d.Slots, Keys: d.Keys,
 		Job: func() {}, Receive: receive, Acks: true, Untuned: true, Migrated: len(d.apps) > 0,
 	}
 	d.env.OnEnd(func(context.Context) error { defer pool.Close(); return env.End() })

@@ -33,6 +33,7 @@ const (
 	P50             Figure = "p50_ms"
 	P99             Figure = "p99_ms"
 	Transactions    Figure = "transactions_per_second"
+	RoundTrips      Figure = "round_trips_per_job"
 	Statements      Figure = "statements_per_second"
 	RedisCommands   Figure = "redis_commands_per_second"
 	Claims          Figure = "claims_per_job"
@@ -87,6 +88,9 @@ func (r *run) costs(ctx context.Context) (Sample, error) {
 		err = r.env.Pool.QueryRow(ctx, "SELECT (pg_current_wal_insert_lsn() - '0/0')::float8").Scan(&wal)
 	}
 	costs := Sample{WAL: wal, CPU: float64((used - r.metering).Microseconds())}
+	if r.CountsTrips {
+		costs[RoundTrips] = float64(r.trips.Load())
+	}
 	if r.countsPages && err == nil {
 		costs[Pages], err = r.pageBytes(ctx)
 	}

@@ -40,8 +40,8 @@ func (c *config) cases(forwarders []system.System) []benchCase {
 		all = append(all, c.ideal(slots))
 	}
 	queues := []load.Queue{load.Asynq, load.River, load.RiverApart, load.RabbitMQ, load.RabbitMQClassic, load.Local, load.SQLite}
-	all = slices.Concat(all, c.outboxCases(false), c.networkCases(), c.inboxCases(), c.mysqlCases(), c.outboxCases(true),
-		c.fleetCases(), c.waitsCases(), c.poolerCases())
+	all = slices.Concat(all, c.queuesCases(), c.apiCases(), c.setupCases(), c.outboxCases(false), c.networkCases(), c.inboxCases(),
+		c.mysqlCases(), c.outboxCases(true), c.fleetCases(), c.waitsCases(), c.poolerCases())
 	return append(all, c.backends(queues), c.fireToRun("backends-latency", queues...))
 }
 

@@ -32,7 +32,7 @@ type config struct {
 }
 
 const defaultCases = "steady,fire,through,outbox-network,outbox-empty,outbox-100,local,latency,idle,rabbitmq,ideal," +
-	"table,network,ontx,inbox,history,mysql,waits,pooler"
+	"queues,api,setup,table,network,ontx,inbox,history,mysql,waits,pooler"
 
 func parse(args []string, stderr io.Writer, forwarders []system.System) (*config, error) {
 	c := &config{slots: []int{laneSlots}, base: load.Load{
@@ -49,16 +49,16 @@ func parse(args []string, stderr io.Writer, forwarders []system.System) (*config
 	flags.IntVar(&c.base.Jobs, "n", 0, "jobs per run (default: enough for 5 s)")
 	flags.IntVar(&c.runs, "runs", 3, "runs of each system; the report has their medians")
 	flags.Func("slots", "`numbers` of slots in the case ideal, one table for each (default 64)", c.setSlots)
-	flags.DurationVar(&c.steady, "steady", 10*time.Second, "duration of a run of the case steady, or 0 for none")
+	flags.DurationVar(&c.steady, "steady", 10*time.Second, "duration of a run of the steady and api cases, or 0 for none")
 	flags.DurationVar(&c.latency, "latency", 5*time.Second, "duration of a run that measures latency, or 0 for none")
 	flags.DurationVar(&c.idle, "idle", 10*time.Second, "how long the case idle counts requests, or 0 for none")
-	flags.DurationVar(&c.phase, "phase", 3*time.Second, "duration of a run of the table cases, or 0 for none")
+	flags.DurationVar(&c.phase, "phase", 3*time.Second, "duration of a run of the table and setup cases, or 0 for none")
 	flags.DurationVar(&c.fleet, "fleet", time.Minute, "how long the processes of the fleet cases are idle; their jobs take two thirds of that")
 	flags.DurationVar(&c.pooler, "pooler", time.Minute, "how long the pooler cases add lone jobs, or 0 for no such case")
-	flags.DurationVar(&c.base.Delay, "delay", 0, "delay each answer of the database and Redis by this `time`, as a network does")
+	flags.DurationVar(&c.base.Delay, "delay", 0, "delay each answer of a server by this `time`, as a network does")
 	flags.IntVar(&c.history, "history", 1_000_000, "old `events` in the history cases, or 0 for no such case")
 	flags.BoolVar(&c.base.NoWindow, "no-window", false, "enqueue all due deliveries at once, in the cases latency, ideal and backends")
-	flags.StringVar(&c.profile, "cpuprofile", "", "write a CPU profile of the last run that measures a rate of Waybill to this `file`")
+	flags.StringVar(&c.profile, "cpuprofile", "", "write a CPU profile of the last run of Waybill that measures CPU time to this `file`")
 	c.waits.declare(flags)
 	switch err := flags.Parse(args); {
 	case err != nil:

@@ -31,7 +31,7 @@ func (c *config) inboxCases() []benchCase {
 			goals: []goal{faster(system.OnSQLTx, system.OnTx, 0), faster(system.OnTx, system.OwnTx, 0)},
 		},
 		inbox("inbox-loopback", "small bodies", near, system.OwnInbox, 0.6, system.Inbox, system.SQLInbox),
-		inbox("inbox-network", fmt.Sprintf("answers %s late", far.Delay), far, system.OwnInbox, 1, system.Inbox, system.SQLInbox),
+		inbox("inbox-network", fmt.Sprintf("the database's answers %s late", far.Delay), far, system.OwnInbox, 1, system.Inbox, system.SQLInbox),
 		inbox("inbox-large", "bodies of 100 kB", large, system.OwnFullInbox, 0.8, system.Inbox, system.RawInbox),
 	}
 }

@@ -55,7 +55,7 @@ func (c *config) networkCases() []benchCase {
 	delay := cmp.Or(c.base.Delay, 2*time.Millisecond)
 	tasks, ordered := c.load(appJobs/3, appSlots), c.load(appJobs/20, appSlots)
 	tasks.Delay, tasks.Work, tasks.TaskCheck = delay, 10*time.Millisecond, load.QuickCheck
-	ordered.Delay, ordered.Ordered = delay, true
+	ordered.Delay, ordered.Keys = delay, 1
 	outbox, polling, kept := system.AsynqOutbox, system.PollingOutbox, system.KeptTable
 	return []benchCase{{
 		name: "network-table", title: fmt.Sprintf("10 slots, runs of 10 ms, answers %s late", delay),

@@ -18,7 +18,7 @@ type column struct {
 var columns = []column{
 	{load.Rate, "jobs/s", 0}, {load.PerCPU, "jobs/CPU s", 0},
 	{load.CPU, "Go CPU µs/job", 0}, {load.CPUWithDatabase, "Go+DB CPU µs/job", 0}, {load.MachineCPU, "all CPU µs/job", 0},
-	{load.Allocations, "allocations/job", 0},
+	{load.Allocations, "allocations/job", 0}, {load.RoundTrips, "round trips/job", 1},
 	{load.Connections, "connections", 0}, {load.SlowClaims, "claims/job, 1/s", 1}, {load.Claims, "claims/job", 1},
 	{load.DatabaseCPU, "DB CPU µs/job", 0},
 	{load.WAL, "WAL B/job", 0}, {load.Pages, "page B/job", 0}, {load.P50, "p50 ms", 1}, {load.P99, "p99 ms", 1},
@@ -31,7 +31,7 @@ var columns = []column{
 func (r report) printHead(out io.Writer) {
 	fmt.Fprintf(out, "%s, %d CPUs, PostgreSQL %s\nMySQL %s\n", r.Go, r.CPUs, r.Postgres, r.MySQL)
 	if r.DelayMS > 0 {
-		fmt.Fprintf(out, "the database and Redis answer %g ms late; most goals are set for loopback\n", r.DelayMS)
+		fmt.Fprintf(out, "the servers answer %g ms late; most goals are set for loopback\n", r.DelayMS)
 	}
 	if r.Payloads > 0 {
 		fmt.Fprintf(out, "%d payloads from a file; the goals are set for small ones\n", r.Payloads)

@@ -28,8 +28,9 @@ func TestShortRuns(t *testing.T) {
 		comparisons int
 	}{
 		{"-slots 4 -no-window -phase 0 -history 0 -seed 0 -pooler 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
-			"network-table network-ordered ontx inbox-loopback inbox-network inbox-large " +
-			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 43},
+			"queues-network queues-10ms queues-loopback api-local api-stock network-table network-ordered ontx inbox-loopback inbox-network inbox-large " +
+			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 56},
+		{"-cases setup -phase 200ms", "setup-plain setup-lanes setup-ordered setup-large setup-mysql setup-pooler", 21},
 		{"-cases table,mysql-table -phase 200ms -delay 1ms", "table-asynq-full table-asynq-steady table-rabbitmq-full table-rabbitmq-steady " +
 			"mysql-table-asynq-full mysql-table-asynq-steady mysql-table-rabbitmq-full mysql-table-rabbitmq-steady", 12},
 		{"-cases history,mysql-history -history 2500", "history mysql-history", 6},
@@ -85,6 +86,17 @@ func TestEveryJobOfAWaitsCaseStarts(t *testing.T) {
 		if s.Median[load.Unstarted] > 0 {
 			t.Errorf("%s measured %v", s.Name, s.Median)
 		}
+	}
+}
+
+func TestProfileOfACase(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	path := filepath.Join(t.TempDir(), "cpu.prof")
+	args := "-cases setup-pooler -only waybill-river-client -runs 1 -phase 200ms -delay 1ms -cpuprofile " + path
+	code := Run(t.Context(), strings.Fields(args), &out, &out)
+	if profile, err := os.ReadFile(path); code != 0 || len(profile) == 0 {
+		t.Errorf("exit code %d, a profile of %d bytes, %v:\n%s", code, len(profile), err, &out)
 	}
 }
 

@@ -148,7 +148,7 @@ func newAsynqApp(e *Env) (*asynqApp, error) {
 
 func (a *asynqApp) newOutbox(st store.Store) (*waybillasynq.Outbox, error) {
 	options := waybillasynq.OutboxOptions{Logger: log}
-	if a.env.Ordered {
+	if a.env.Keys > 0 {
 		options.Flows = &waybillasynq.Flows{a.env.Name: {Ordered: true}} // the type of the tasks is their key
 	}
 	outbox, err := waybillasynq.NewOutbox(st, a.redis, a.config, options)

@@ -2,43 +2,25 @@ package system
 
 import (
 	"context"
-	"database/sql"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/connect/wire"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
 )
 
-// Local is Fire and bridge.Run with the queue in memory.
-var Local = System{Name: "waybill-local", Open: func(ctx context.Context, e *Env) (Instance, error) {
-	return openBridge(ctx, e, "local:")
-}}
-
-// AsynqLane is Fire and bridge.Run with Asynq.
-var AsynqLane = System{Name: "waybill-asynq", Open: func(ctx context.Context, e *Env) (Instance, error) {
-	return openBridge(ctx, e, e.Redis)
-}}
-
-// RiverLane is Fire and bridge.Run with River, in the store's database.
-var RiverLane = System{Name: "waybill-river", Open: func(ctx context.Context, e *Env) (Instance, error) {
-	queueURL := "river+" + e.Pool.Config().ConnString()
-	if !e.Migrated {
-		if _, err := wire.MigrateQueue(ctx, wire.QueueOptions{URL: queueURL, Logger: log}); err != nil {
-			return Instance{}, err
-		}
-	}
-	return openBridge(ctx, e, queueURL)
-}}
-
-// RabbitLane is Fire and bridge.Run with RabbitMQ.
-var RabbitLane = System{Name: "waybill-rabbitmq", Open: func(ctx context.Context, e *Env) (Instance, error) {
-	return openBridge(ctx, e, e.AMQP)
-}}
+// These are Fire and bridge.Run in one process. Local has its queue in memory, and RiverLane in the store's database.
+var (
+	Local      = bridged("waybill-local", inMemory)
+	AsynqLane  = bridged("waybill-asynq", onAsynq)
+	RiverLane  = bridged("waybill-river", onRiver)
+	RabbitLane = bridged("waybill-rabbitmq", onRabbitMQ)
+)
 
 // PlainSQL writes the two rows of Fire with the simplest statement. It runs no jobs.
 var PlainSQL = System{Name: "plain-sql", Open: func(ctx context.Context, e *Env) (Instance, error) {
@@ -53,37 +35,57 @@ var PlainSQL = System{Name: "plain-sql", Open: func(ctx context.Context, e *Env)
 	}}, err
 }}
 
-func openBridge(ctx context.Context, e *Env, queueURL string) (Instance, error) {
-	reg := waybill.NewRegistry("shop")
-	waybill.Declare[Order](reg, Order{}.Kind())
-	var options waybill.Options
-	if e.Ordered {
-		options.Flow = &waybill.Flow{Ordered: true, Key: waybill.KeyOf(Order.Kind)}
+func bridged(name string, on queueURL) System {
+	return System{Name: name, Open: func(ctx context.Context, e *Env) (Instance, error) {
+		st, err := e.OpenStore(ctx, e.registry(true))
+		if err != nil {
+			return Instance{}, err
+		}
+		url, err := on(ctx, e, st)
+		return e.firing(st, func(ctx context.Context) error {
+			return withQueue(ctx, url, func(queue backend.TaskBackend) error {
+				return bridge.Run(ctx, st, queue, bridge.Options{Slots: e.Slots, Logger: log})
+			})
+		}), err
+	}}
+}
+
+// queueURL prepares the queues of a store's lanes, and has them deleted after the run.
+type queueURL func(context.Context, *Env, store.Store) (string, error)
+
+func inMemory(context.Context, *Env, store.Store) (string, error) { return "local:", nil }
+
+func onAsynq(_ context.Context, e *Env, st store.Store) (string, error) {
+	e.deleteLanesAtEnd(e.Redis, st)
+	return e.Redis, nil
+}
+
+func onRabbitMQ(_ context.Context, e *Env, st store.Store) (string, error) {
+	e.deleteLanesAtEnd(e.AMQP, st)
+	return e.AMQP, nil
+}
+
+func onRiver(ctx context.Context, e *Env, _ store.Store) (url string, err error) {
+	url = "river+" + e.Pool.Config().ConnString()
+	if !e.Migrated {
+		_, err = wire.MigrateQueue(ctx, wire.QueueOptions{URL: url, Logger: log})
 	}
-	waybill.On(reg, "job", func(_ context.Context, o Order) error { e.handleOrder(o); return nil }, options)
-	st, err := e.OpenStore(ctx, reg)
+	return url, err
+}
+
+func (e *Env) deleteLanesAtEnd(server string, st store.Store) {
+	for lane := range st.Info().Registry.Lanes() {
+		e.DeleteAtEnd(server, st.Info().Queue(lane))
+	}
+}
+
+func withQueue(ctx context.Context, url string, use func(backend.TaskBackend) error) error {
+	queue, closeQueue, err := wire.OpenQueue(ctx, wire.QueueOptions{URL: url, Logger: log})
 	if err != nil {
-		return Instance{}, err
+		return err
 	}
-	e.DeleteAtEnd(queueURL, st.Info().Queue(waybill.DefaultLane))
-	return Instance{
-		Add: func(ctx context.Context, tx pgx.Tx, o Order) error {
-			_, err := st.Fire(ctx, tx, o)
-			return err
-		},
-		AddSQL: func(ctx context.Context, tx *sql.Tx, o Order) error {
-			_, err := st.Fire(ctx, waybill.FromSQL(tx), o)
-			return err
-		},
-		Serve: func(ctx context.Context) error {
-			queue, closeQueue, err := wire.OpenQueue(ctx, wire.QueueOptions{URL: queueURL, Logger: log})
-			if err != nil {
-				return err
-			}
-			defer closeQueue()
-			return bridge.Run(ctx, st, queue, bridge.Options{Slots: e.Slots, Logger: log})
-		},
-	}, nil
+	defer closeQueue()
+	return use(queue)
 }
 
 // OpenStore creates Waybill's tables.

@@ -37,17 +37,21 @@ var River = System{Name: "river", Open: func(ctx context.Context, e *Env) (Insta
 	}, err
 }}
 
-func serveRiver(ctx context.Context, e *Env) error {
+func (e *Env) riverConfig() *river.Config {
 	workers := river.NewWorkers()
 	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[Order]) error { e.handleOrder(job.Args); return nil }))
 	cooldown := time.Millisecond
 	if e.Untuned {
 		cooldown = river.FetchCooldownDefault
 	}
-	client, err := river.NewClient(riverpgxv5.New(e.Pool), &river.Config{
+	return &river.Config{
 		Workers: workers, Logger: log, FetchCooldown: cooldown,
 		Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: e.Slots}},
-	})
+	}
+}
+
+func serveRiver(ctx context.Context, e *Env) error {
+	client, err := river.NewClient(riverpgxv5.New(e.Pool), e.riverConfig())
 	if err != nil {
 		return err
 	}

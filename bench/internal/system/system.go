@@ -48,7 +48,8 @@ type Env struct {
 	Receive   func(payload []byte) // if set, the handlers call it before Job
 	Acks      bool                 // the consumer of RabbitMQ acknowledges each message after Job
 	TaskCheck time.Duration        // the TaskCheckInterval of Asynq's server
-	Ordered   bool                 // all jobs of bridge.Run and AsynqOutbox have one ordered key
+	Keys      int                  // if set, the jobs have this many ordered keys; AsynqOutbox only has one
+	Lanes     bool                 // the receivers are in three lanes
 	Untuned   bool                 // River's workers keep their default fetch cooldown
 
 	Migrated bool   // another process has created the tables
@@ -64,10 +65,10 @@ func (e *Env) handle(payload []byte) {
 	e.Job()
 }
 
-// handleOrder only encodes the order again if someone wants it, because that would count towards the system's CPU time.
+// handleOrder only passes on the id, because encoding the whole order again would count towards the system's CPU time.
 func (e *Env) handleOrder(o Order) {
 	if e.Receive != nil {
-		e.Receive(o.JSON())
+		e.Receive(Order{ID: o.ID}.JSON())
 	}
 	e.Job()
 }
