@@ -37,6 +37,12 @@ var (
 	RiverClient = Split{"waybill-river-client", onRiver, runRiverClient}
 )
 
+// UntunedClient is RiverClient with River's default fetch cooldown.
+var UntunedClient = System{Name: RiverClient.name + "-untuned", Open: func(ctx context.Context, e *Env) (Instance, error) {
+	e.Untuned = true
+	return RiverClient.open(ctx, e, false)
+}}
+
 // System has an API that doesn't declare the receivers, as the manual recommends.
 func (s Split) System() System {
 	return System{Name: s.name, Open: func(ctx context.Context, e *Env) (Instance, error) { return s.open(ctx, e, false) }}
