@@ -28,8 +28,9 @@ import (
 // client's Stop doesn't start the Drain, and waits for receivers as it does for any job.
 //
 // In receivers, only Store is required. Your queues and timeouts stay as they are, and JobTimeout doesn't apply to
-// receivers. The queue of each lane gets Slots as its MaxWorkers, unless config lists it. NewClient adds a worker to
-// config.Workers, so don't use those for another client.
+// receivers. Unless config lists it, the queue of each lane gets Slots as its MaxWorkers, and the shortest FetchCooldown,
+// because with River's default each slot could only start 10 runs a second. NewClient adds a worker to config.Workers, so
+// don't use those for another client.
 func NewClient[TTx any](
 	driver riverdriver.Driver[TTx], config *river.Config, receivers worker.Config,
 ) (client *river.Client[TTx], run func(ctx context.Context) error, err error) {
@@ -42,7 +43,7 @@ func NewClient[TTx any](
 	own := joined.Queues
 	joined.Queues, joined.Workers = map[string]river.QueueConfig{}, cmp.Or(joined.Workers, river.NewWorkers())
 	for _, queue := range w.Queues {
-		joined.Queues[queue] = river.QueueConfig{MaxWorkers: receivers.Slots}
+		joined.Queues[queue] = river.QueueConfig{MaxWorkers: receivers.Slots, FetchCooldown: river.FetchCooldownMin}
 	}
 	maps.Copy(joined.Queues, own)
 	hardStop, onHardStop := context.WithCancel(context.Background())

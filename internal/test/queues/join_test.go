@@ -403,6 +403,22 @@ func TestRefusedWorkerLeavesTheTeamsJobs(t *testing.T) {
 	})
 }
 
+func TestRiversDefaultCooldownDoesNotLimitReceivers(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := newTeam(t, (*team).useRiver)
+		var ran atomic.Int64
+		b.mail = func(context.Context) error { ran.Add(1); return nil }
+		stop := b.start()
+		time.Sleep(3 * time.Second)
+		b.fire(100)
+		if time.Sleep(500 * time.Millisecond); ran.Load() != 100 { // 10 slots would start 100 a second
+			t.Errorf("%d of 100 have run", ran.Load())
+		}
+		b.must(stop())
+	})
+}
+
 func TestWorkerStopsWithItsRiverClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
