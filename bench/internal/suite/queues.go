@@ -59,7 +59,7 @@ func (c *config) apiCases() []benchCase {
 
 // setupCases run a separate API, stock relays and a team's own consumer. Each changes one thing about the first.
 func (c *config) setupCases() []benchCase {
-	setup := func(name, input string, change func(*load.Load), more ...system.System) benchCase {
+	setup := func(name, input string, change func(*load.Load)) benchCase {
 		l := c.load(0, appSlots)
 		l.Length = c.phase
 		change(&l)
@@ -67,7 +67,6 @@ func (c *config) setupCases() []benchCase {
 		if !l.OnMySQL { // River needs PostgreSQL
 			split, peers = append(split, system.RiverClient.System()), append(peers, system.River)
 		}
-		split = append(split, more...)
 		b := benchCase{
 			name: name, title: "a separate API, stock relays and your own consumer at full speed, 10 slots, " + input, off: c.phase == 0,
 			rows: c.systems(load.Load.FullSpeed, l, slices.Concat(split, peers)...),
@@ -80,7 +79,7 @@ func (c *config) setupCases() []benchCase {
 		return b
 	}
 	return []benchCase{
-		setup("setup-plain", "one lane", func(*load.Load) {}, system.UntunedClient),
+		setup("setup-plain", "one lane", func(*load.Load) {}),
 		setup("setup-lanes", "three lanes", func(l *load.Load) { l.Lanes = true }),
 		setup("setup-ordered", "100 ordered keys (River keeps no order)", func(l *load.Load) { l.Keys = 100 }),
 		setup("setup-large", "payloads of 100 kB", func(l *load.Load) { l.Payloads = load.LargePayloads(100_000) }),

@@ -37,12 +37,6 @@ var (
 	RiverClient = Split{"waybill-river-client", onRiver, runRiverClient}
 )
 
-// UntunedClient is RiverClient with River's default fetch cooldown.
-var UntunedClient = System{Name: RiverClient.name + "-untuned", Open: func(ctx context.Context, e *Env) (Instance, error) {
-	e.Untuned = true
-	return RiverClient.open(ctx, e, false)
-}}
-
 // System has an API that doesn't declare the receivers, as the manual recommends.
 func (s Split) System() System {
 	return System{Name: s.name, Open: func(ctx context.Context, e *Env) (Instance, error) { return s.open(ctx, e, false) }}
@@ -143,6 +137,7 @@ func runAsynqServer(ctx context.Context, e *Env, c worker.Config) error {
 }
 
 func runRiverClient(ctx context.Context, e *Env, c worker.Config) error {
+	e.Untuned = true // NewClient chooses the cooldown of the lanes
 	_, run, err := waybillriver.NewClient(riverpgxv5.New(e.Pool), e.riverConfig(), c)
 	if err != nil {
 		return err
