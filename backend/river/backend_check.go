@@ -58,12 +58,12 @@ var grants = []ready.Grant{
 	{Roles: ready.Relay, Privilege: "INSERT", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "UPDATE", Table: "river_job"},
+	{Roles: ready.Worker, Privilege: "DELETE", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "SELECT", Table: "river_queue"},
 }
 
 // maintenanceGrants are only named together with a missing grant, so that running the statements is enough.
 var maintenanceGrants = []ready.Grant{
-	{Roles: ready.Worker, Privilege: "DELETE", Table: "river_job"},
 	{Roles: ready.Worker, Privilege: "INSERT", Table: "river_queue"},
 	{Roles: ready.Worker, Privilege: "UPDATE", Table: "river_queue"},
 }
