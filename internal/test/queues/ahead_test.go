@@ -197,6 +197,24 @@ func TestAWorkerHandsBackWhatItHasFetchedAheadWhenRunsTurnSlow(t *testing.T) {
 	})
 }
 
+// These runs end one after the other, so the lane never stands still.
+func TestAWorkerAlsoHandsBackWhileItKeepsStartingSlowRuns(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		f.run(f.newRelay(false))
+		f.startWorker()
+		f.fire(500, time.Millisecond)
+		for i := range 100 {
+			f.fire(1, 300*time.Millisecond+time.Duration(i%10)*100*time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		f.queue.mu.Lock()
+		defer f.queue.mu.Unlock()
+		if f.queue.mostHeld <= 20 || f.queue.held > 10 {
+			f.Errorf("the worker holds %d messages, after %d at most", f.queue.held, f.queue.mostHeld)
+		}
+	})
+}
+
 func TestAStopDelaysNothingThatWasFetchedAhead(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		f.run(f.newRelay(false))
