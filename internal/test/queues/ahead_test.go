@@ -204,7 +204,7 @@ func TestAWorkerAlsoHandsBackWhileItKeepsStartingSlowRuns(t *testing.T) {
 		f.startWorker()
 		f.fire(500, time.Millisecond)
 		for i := range 100 {
-			f.fire(1, 300*time.Millisecond+time.Duration(i%10)*100*time.Millisecond)
+			f.fire(1, time.Duration(min(i+1, 10))*100*time.Millisecond)
 		}
 		time.Sleep(time.Second)
 		f.queue.mu.Lock()
