@@ -212,7 +212,7 @@ waybill_paused{lane="default",receiver="audit"} 1
 # HELP waybill_problems Deliveries affected by each problem of bridge status; can be 0.
 # TYPE waybill_problems gauge
 waybill_problems{kind="failed",lane="mail",receiver="mail.receipt"} 2
-# HELP waybill_queue_messages Messages in the queue, ready or running.
+# HELP waybill_queue_messages Messages in the queue, ready or running. Asynq, River and RabbitMQ only report ready ones.
 # TYPE waybill_queue_messages gauge
 waybill_queue_messages{lane="mail",state="ready"} 6
 # HELP waybill_queue_oldest_seconds How long the queue's next message has waited.
