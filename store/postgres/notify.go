@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
@@ -49,20 +48,24 @@ func (o *operations) laneOf(receiver string) string { return rows.ReceiverLane(o
 
 // notifyFired returns the statements that notify the lanes of placeholders and of deliveries that are due now or very soon,
 // within the limit. Relays find what is due later by polling.
-func (o *operations) notifyFired(plans []*waybill.Plan, placeholderLanes []string) (statements []statement, notified []string) {
+func (o *operations) notifyFired(batch *firedEvents) (statements []statement, notified []string) {
 	if o.pollOnly {
 		return nil, nil
 	}
 	now := time.Now()
-	lanes, dueSoon := slices.Clone(placeholderLanes), false
-	for _, plan := range plans {
+	lanes, dueSoon := slices.Clone(batch.placeholderLanes), false
+	for _, plan := range batch.plans {
 		for _, d := range plan.Deliveries {
 			wait := d.Delay
 			if !d.DueAt.IsZero() {
 				wait = d.DueAt.Sub(now)
 			}
 			dueSoon = dueSoon || (wait > 0 && wait < store.NotifiedFor)
-			if lane := o.laneOf(d.Receiver); wait < store.NotifiedFor && !slices.Contains(lanes, lane) {
+			lane := o.laneOf(d.Receiver)
+			if recorded := batch.assumed.known.Records.Receiver(d.Receiver); lane == "" && recorded != nil {
+				lane = recorded.Lane
+			}
+			if wait < store.NotifiedFor && !slices.Contains(lanes, lane) {
 				lanes = append(lanes, lane)
 			}
 		}

@@ -59,6 +59,8 @@ type Receiver struct {
 	declared.Fact
 	Declaration
 	Names []string // the keys of Events, sorted
+
+	running *Settings // see RunningKind
 }
 
 // IsPerService reports whether it is the receiver of the RabbitMQ Outbox or of an Inbox: see stored.IsPerService.
@@ -124,6 +126,9 @@ func NewRecords(revision int64, facts []declared.Fact) *Records {
 			event, _ := stored.ServiceIn(fact.Name)
 			r.retentions[event] = append(r.retentions[event], serviceRetention{retention, fact.Service})
 		}
+	}
+	for _, fact := range r.Facts(RunningKind) {
+		r.noteRunning(fact)
 	}
 	return r
 }

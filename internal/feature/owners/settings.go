@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -15,8 +17,8 @@ import (
 )
 
 // A program without a service's code, such as a stock relay, needs all of a receiver's options. They can't go into its
-// Declaration, because release 0.15.0 would rewrite that without them. So they are a fact of their own. This file is the only
-// one that reads it: everything else gets an ordinary waybill.Receiver, which just lacks the functions.
+// Declaration, because release 0.15.0 would rewrite that without them. So they are a fact of their own. Only this file and
+// running.go read it: everything else gets an ordinary waybill.Receiver, which just lacks the functions.
 
 // SettingsKind is the kind of that fact. The name is from SettingsName, and the value is a Settings.
 const SettingsKind declared.Kind = "settings"
@@ -26,6 +28,8 @@ type Settings struct {
 	Key       string   `json:"key"`
 	RenamedTo string   `json:"renamed_to,omitempty"`
 	Events    []string `json:"events"`
+	// Versions has the newest version of each event that the receiver can decode. It is nil if it doesn't decode them.
+	Versions map[string]int `json:"versions,omitempty"`
 
 	Delay        time.Duration    `json:"delay,omitempty"`
 	Lease        time.Duration    `json:"lease"`
@@ -79,6 +83,14 @@ func SettingsOf(r *waybill.Receiver, lane waybill.LaneOptions) Settings {
 		s.Flow = &flowSettings{f.Ordered, f.SkipFailed, f.Latest, limitSettings(f.Limit), limitSettings(f.PerKey), f.SharedRate}
 	}
 	s.HasTargets = r.Targets != nil && !s.HasKey
+	for _, name := range s.Events {
+		if isTooNew := func(version int) bool { return r.Accepts(&waybill.Event{Name: name, Version: version}) != nil }; isTooNew(math.MaxInt32) {
+			if s.Versions == nil {
+				s.Versions = map[string]int{}
+			}
+			s.Versions[name] = sort.Search(math.MaxInt32, isTooNew) - 1
+		}
+	}
 	return s
 }
 

@@ -23,8 +23,8 @@ func (r *Registrar) ownSettings(receivers []*waybill.Receiver) map[string]string
 // settingsChanges records the options for programs that don't have the code. As with a relay's rules, the last start wins,
 // but an old process that restarts during a deploy must not end an order.
 func (c *comparison) settingsChanges() (all []sqldb.Statement) {
-	settings := c.records.Settings(c.service())
-	for key, own := range c.ownSettings(c.compared) {
+	settings, wanted := c.records.Settings(c.service()), c.ownSettings(c.compared)
+	for key, own := range wanted {
 		recorded, isRecorded := settings[key]
 		if !isRecorded {
 			name := c.records.SettingsName(key, c.service())
@@ -41,5 +41,5 @@ func (c *comparison) settingsChanges() (all []sqldb.Statement) {
 			all = append(all, recorded.Update(c.db, own))
 		}
 	}
-	return all
+	return append(all, c.runningChanges(settings, wanted)...)
 }

@@ -30,14 +30,17 @@ func (s *Subscribers) Mark(rest *waybill.Plan, placeholders []Placeholder, p Pla
 	if rest.Suppressed != "" || p.Firing.IsFailure || strings.HasPrefix(event, stored.OwnPrefix) {
 		return nil
 	}
+	counts := func(name string) bool {
+		r, found := s.receiver(name, event, rest.Service, p.Now)
+		return found && !r.TakesAll
+	}
 	for _, d := range rest.Deliveries { // this is the usual case, which mustn't depend on the number of receivers
-		if own := p.Registry.Receiver(d.Receiver); own != nil && !takesAll(eventsOf(own), event) {
+		if own := p.Registry.Receiver(d.Receiver); (own != nil && !takesAll(eventsOf(own), event)) || (own == nil && counts(d.Receiver)) {
 			return nil
 		}
 	}
 	for _, d := range placeholders {
-		name, _ := stored.Subscriber(d.Receiver)
-		if r, found := s.receiver(name, event, rest.Service, p.Now); found && !r.TakesAll {
+		if name, _ := stored.Subscriber(d.Receiver); counts(name) {
 			return nil
 		}
 	}

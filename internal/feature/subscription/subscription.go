@@ -5,9 +5,10 @@
 //
 // It must make no other difference who fires. Six rules ensure that.
 //
-//  1. Fire computes the deliveries of the receivers that its program declares. Others get a placeholder. Fire stores an
-//     ordered receiver's deliveries as placeholders too, so that all wait in one line: always if it has a subscription,
-//     and otherwise only while an earlier event is waiting there. See Subscribers.
+//  1. Fire computes the deliveries of the receivers that its program declares. It takes that of another receiver from
+//     the records, if that is running and has no key or targets. The rest get a placeholder. Fire stores an ordered
+//     receiver's deliveries as placeholders too, so that all wait in one line: always if it has a subscription, and
+//     otherwise only while an earlier event is waiting there. See Subscribers.
 //  2. For an incoming row or the event after a batch, every subscriber gets a placeholder, and none of its functions is
 //     called. Only the dedupe key makes the event a duplicate. A unique key that is in use drops one delivery.
 //  3. While an incoming row waits for a lock, later rows for its subscribers wait too, unless those are known to have

@@ -22,10 +22,18 @@ import (
 type order struct{ Note string }
 
 // The budgets of the two Outboxes are in their own packages.
-func TestBudgetOfLocal(t *testing.T) {
-	checkLocal(t, 10, budget.Cost{Statements: 8.8, RoundTrips: 5.54, Allocations: 460}, func(reg *waybill.Registry, run func() error) {
-		waybill.On(reg, "job", func(context.Context, order) error { return run() })
-	})
+var plainCost = budget.Cost{Statements: 8.8, RoundTrips: 5.54, Allocations: 460}
+
+func declarePlain(reg *waybill.Registry, run func() error) {
+	waybill.On(reg, "job", func(context.Context, order) error { return run() })
+}
+
+func TestBudgetOfLocal(t *testing.T) { checkLocal(t, 10, plainCost, declarePlain, nil) }
+
+// An API costs the same whether or not it declares the receiver.
+func TestBudgetOfASeparateAPI(t *testing.T) {
+	checkLocal(t, 10, plainCost, declarePlain, declarePlain)
+	checkLocal(t, 10, plainCost, declarePlain, func(*waybill.Registry, func() error) {})
 }
 
 func TestBudgetOfOnTx(t *testing.T) {
@@ -40,18 +48,28 @@ func checkOnTx[Tx any](t *testing.T, cost budget.Cost) {
 	const slots = 2 // the pool has to be larger
 	checkLocal(t, slots, cost, func(reg *waybill.Registry, run func() error) {
 		waybill.OnTx(reg, "job", func(context.Context, Tx, order) error { return run() })
-	})
+	}, nil)
 }
 
-func checkLocal(t *testing.T, slots int, cost budget.Cost, declare func(reg *waybill.Registry, run func() error)) {
+// checkLocal fires from the worker's own store, unless it gets the declarations of an API.
+func checkLocal(t *testing.T, slots int, cost budget.Cost, inWorker, inAPI func(reg *waybill.Registry, run func() error)) {
 	bubble.Test(t, func(t *testing.T) {
 		var ran atomic.Int64
-		meter, reg := budget.New(t), waybill.NewRegistry("shop")
-		waybill.Declare[order](reg, "order")
-		declare(reg, func() error { ran.Add(1); return nil })
-		st, err := postgres.Open(t.Context(), meter.Pool, reg)
-		if err != nil {
-			t.Fatal(err)
+		meter := budget.New(t)
+		open := func(declare func(*waybill.Registry, func() error)) *postgres.Store {
+			reg := waybill.NewRegistry("shop")
+			waybill.Declare[order](reg, "order")
+			declare(reg, func() error { ran.Add(1); return nil })
+			st, err := postgres.Open(t.Context(), meter.Pool, reg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return st
+		}
+		st := open(inWorker)
+		api := st
+		if inAPI != nil {
+			api = open(inAPI)
 		}
 		var running sync.WaitGroup
 		t.Cleanup(running.Wait)
@@ -64,7 +82,7 @@ func checkLocal(t *testing.T, slots int, cost budget.Cost, declare func(reg *way
 
 		event := order{strings.Repeat("n", 200)}
 		fire := func(tx pgx.Tx) error {
-			_, err := st.Fire(t.Context(), tx, event)
+			_, err := api.Fire(t.Context(), tx, event)
 			return err
 		}
 		meter.Check(cost, fire, func() int { return int(ran.Load()) })
