@@ -42,7 +42,10 @@ func (r *Records) noteRunning(fact declared.Fact) {
 // Delivery returns what the receiver's own program would plan for an event. It is false if only that program can tell.
 func (r *Receiver) Delivery(plan *waybill.Plan) (d waybill.PlannedDelivery, isKnown bool) {
 	s, event := r.running, plan.Event
-	if s == nil || !stored.Includes(s.Events, event.Name) || (s.Versions != nil && event.Version > s.Versions[event.Name]) {
+	switch {
+	case s == nil, !stored.Includes(s.Events, event.Name), s.Versions != nil && event.Version > s.Versions[event.Name]:
+		return d, false
+	case !s.Subscribe && !r.StillDeclares(event.Name): // a killed process leaves its fact behind
 		return d, false
 	}
 	d = waybill.PlannedDelivery{Receiver: r.Name, MaxAttempts: s.MaxAttempts, Delay: s.Delay, DueAt: plan.DueAt}

@@ -144,6 +144,27 @@ func TestFireFollowsTheReleasesOfARollingDeploy(t *testing.T) {
 	})
 }
 
+func TestFireHeedsWhatTheLastReleaseRecordsAfterAKill(t *testing.T) {
+	for name, change := range map[string]func(*owners.Declaration){
+		"a key":        func(d *owners.Declaration) { d.Keyed = true },
+		"fewer events": func(d *owners.Declaration) { d.Events = map[string]time.Time{"order.placed": time.Now()} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSmallTown(t, func(w *town) {
+				api, db := w.open("shop"), w.tool.Tables()
+				w.start("shop", w.receiver("mail")).kill()
+				api.wantRows(placed{"acme", 1}, "mail")
+				records, err := owners.Read(w.Context(), db)
+				w.must(err)
+				mail := records.Receiver("mail")
+				change(&mail.Declaration)
+				w.must(owners.Write(w.Context(), db, mail.Update(db, owners.Encode(mail.Declaration))))
+				api.wantRows(placed{"acme", 2}, "waybill.plan.mail")
+			})
+		})
+	}
+}
+
 func TestARenameAfterAKillRunsNoEventTwice(t *testing.T) {
 	inSmallTown(t, func(w *town) {
 		api := w.open("shop")
