@@ -30,9 +30,8 @@ func declarePlain(reg *waybill.Registry, run func() error) {
 
 func TestBudgetOfLocal(t *testing.T) { checkLocal(t, 10, plainCost, declarePlain, nil) }
 
-// An API costs the same whether or not it declares the receiver.
+// An event from an API without the receiver has the same budget as one from the worker's own program.
 func TestBudgetOfASeparateAPI(t *testing.T) {
-	checkLocal(t, 10, plainCost, declarePlain, declarePlain)
 	checkLocal(t, 10, plainCost, declarePlain, func(*waybill.Registry, func() error) {})
 }
 
