@@ -222,8 +222,8 @@ func expectAfterRemoval(v *verdict, j *job, e event, d duty) {
 	if !e.after(r.handOver) || r.isUncertain {
 		v.expect("removed", j.String(), d == onceOrReported)
 	}
-	if r.comeback.notBefore != nil || r.isUncertain {
-		v.expect("came_back", j.String(), e.after(r.done) && e.before(r.comeback.notBefore))
+	if hasComeBack := r.comeback.notBefore != nil; hasComeBack || r.isUncertain {
+		v.expect("came_back", j.String(), hasComeBack && !r.isUncertain && e.after(r.done) && e.before(r.comeback.notBefore))
 	}
 }
 
