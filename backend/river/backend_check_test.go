@@ -74,6 +74,20 @@ func TestRefusalNamesTheGrantsForMaintenanceToo(t *testing.T) {
 	})
 }
 
+func TestCheckNamesTheGrantForAFetch(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		url := setup(t).url
+		name, roleURL := services.PostgresRole(t, url)
+		services.PostgresExec(t, url, strings.ReplaceAll(`GRANT USAGE ON SCHEMA public TO ROLE;
+			GRANT SELECT, INSERT, UPDATE ON public.river_job, public.river_queue TO ROLE`, "ROLE", name))
+		err := open(t, connect(t, roleURL)).Check(ready.As(t.Context(), ready.Worker), queue)
+		if err == nil || !strings.Contains(err.Error(), "GRANT DELETE ON") {
+			t.Errorf("check: %v", err)
+		}
+	})
+}
+
 func TestRelayNeedsNoPool(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
