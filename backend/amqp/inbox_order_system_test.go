@@ -71,7 +71,7 @@ func TestOnlyOneReplicaReadsForAnOrderedReceiver(t *testing.T) {
 func TestInboxKeepsTheOrderOfAReceiverInAnotherProgram(t *testing.T) {
 	b := postgresBilling(t)
 	worker := b.deliver(b.open(inOrder))
-	b.awaitCount(1, `declaration WHERE value LIKE '%"ordered":true%'`)
+	b.awaitCount(1, `declaration WHERE kind = 'receiver' AND value LIKE '%"ordered":true%'`)
 	worker()
 	for range 2 {
 		reg := waybill.NewRegistry("shop")
