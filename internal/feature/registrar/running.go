@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/store"
 )
 
 // This file keeps the facts of owners.RunningKind. A process that stops can't tell whether the others are about to stop too.
@@ -25,12 +26,19 @@ func (r *Registrar) withoutFunctions() []*waybill.Receiver {
 	})
 }
 
-// runningChanges takes the service's settings. Where releases disagree, only the one with the recorded settings writes.
+// runningChanges takes the service's settings. It waits until the running releases agree, because the options of a canary that
+// is killed would otherwise stay in force.
 func (c *comparison) runningChanges(settings map[string]owners.SettingsFact, own map[string]string) (all []sqldb.Statement) {
 	for _, receiver := range c.withoutFunctions() {
 		recorded := settings[receiver.Key]
 		fact := declared.Fact{Kind: owners.RunningKind, Name: recorded.Name, Service: c.service(), Value: owners.SettingsDigest(recorded.Value)}
-		if current, _ := c.records.Fact(fact.Kind, fact.Name); c.isRunning && recorded.Value == own[receiver.Key] && current.Value != fact.Value {
+		disagrees := func(p store.Process) bool {
+			return slices.Contains(p.Queue.Declares, digest(receiver.Key, "lane", receiver.Lane)) &&
+				!slices.Contains(p.Queue.Declares, digest(receiver.Key, "settings", recorded.Value))
+		}
+		current, _ := c.records.Fact(fact.Kind, fact.Name)
+		isMissing := c.isRunning && recorded.Value == own[receiver.Key] && current.Value != fact.Value
+		if isMissing && c.knowsProcesses() && !slices.ContainsFunc(c.running, disagrees) {
 			all = append(all, fact.Set(c.db))
 		}
 	}

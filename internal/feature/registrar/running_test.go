@@ -129,8 +129,9 @@ func TestFireFollowsTheReleasesOfARollingDeploy(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		wantAttempts(3)
 		canary := w.start("shop", attempts(5))
-		wantAttempts(5)
+		api.wantRows(placed{"acme", 1}, "waybill.plan.mail")
 		canary.kill()
+		api.wantRows(placed{"acme", 1}, "waybill.plan.mail")
 		time.Sleep(2 * time.Minute)
 		wantAttempts(3)
 
@@ -141,6 +142,11 @@ func TestFireFollowsTheReleasesOfARollingDeploy(t *testing.T) {
 		keyed.stop()
 		time.Sleep(2 * time.Minute)
 		wantAttempts(3)
+
+		w.start("shop", attempts(5))
+		second.stop()
+		time.Sleep(30 * time.Second)
+		wantAttempts(5)
 	})
 }
 
