@@ -66,7 +66,7 @@ func (r *Registrar) endRunning(records *owners.Records, ends func(owners.Setting
 // leave ends the facts of a process that stops. It takes a turn, so that one write is enough for a relay and a worker.
 func (r *Registrar) leave(ctx context.Context) error {
 	own := r.ownSettings(r.withoutFunctions())
-	if len(own) == 0 || !r.isChecked {
+	if len(own) == 0 || !r.isChecked || !r.isRunning {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
