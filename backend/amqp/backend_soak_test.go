@@ -174,7 +174,7 @@ func TestConsumeQueueReplaced(t *testing.T) {
 		var r receiver
 		b.consume(t, slots, r.handle)
 		direct := b.connect(t)
-		awaitQueue(t, direct, 0, slots)
+		awaitQueue(t, direct, 0, 1)
 		if _, err := direct.QueueDelete(queue, false, false, false); err != nil {
 			t.Fatal(err)
 		}
@@ -186,7 +186,7 @@ func TestConsumeQueueReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.awaitAndRetry(t, b, messages(10, 20))
-		awaitQueue(t, direct, 0, slots)
+		awaitQueue(t, direct, 0, 1)
 	})
 }
 
