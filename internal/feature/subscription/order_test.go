@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
@@ -276,4 +277,31 @@ func atVersion(version int) waybill.EventOptions {
 		options.Upgrade = func(payload json.RawMessage, _ int) (json.RawMessage, error) { return payload, nil }
 	}
 	return options
+}
+
+// A subscriber's record has no events, and its subscription is written a moment later.
+func TestOrderHoldsWhileANewSubscriberStarts(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		record := func(st store.Store) {
+			registrar.New(st, quiet, st.Info().Registry.Receivers("")).Once(b.Context())
+		}
+		record(b.db.Open(b.crm(func(r *waybill.Receiver) { r.Key, r.Event = "mail", "other" })))
+		crm := b.db.Open(b.crm(ordered))
+		must(crm.FireAll(b.Context(), raw("job", "a1")))(b.T)
+		record(crm)
+		must(crm.FireAll(b.Context(), raw("job", "a2")))(b.T)
+		b.equal("runs", b.deliver(crm), []string{"a1", "a2"})
+	})
+}
+
+func TestOrderHoldsForAnEventThatTheRecordLacks(t *testing.T) {
+	onEachStore(t, func(b *testBundle) {
+		own := func(r *waybill.Receiver) { r.Subscribe = false }
+		before := b.db.Open(b.crm(ordered, own))
+		registrar.New(before, quiet, before.Info().Registry.Receivers("")).Once(b.Context())
+		b.fire("a1")
+		crm := b.db.Open(b.crm(ordered, own, events("job", "added")))
+		must(crm.FireAll(b.Context(), raw("added", "a2")))(b.T)
+		b.equal("runs", b.deliver(crm), []string{"a1", "a2"})
+	})
 }
