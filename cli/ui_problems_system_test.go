@@ -51,7 +51,7 @@ func TestEachProblemInABrowser(t *testing.T) {
 				v.followLinks(links)
 				for i, remedy := range remedies {
 					if i > 0 {
-						v.begin(setup)
+						remedy = v.begin(setup)[i] // its address can contain the minute in which the incident began
 					}
 					v.press(remedy)
 				}
