@@ -7,7 +7,7 @@ import (
 )
 
 // serverClock is how Waybill reads the time in MySQL. The server's own clock cannot be set to a year after 2038, so a link
-// replaces this text by the time of the bubble. The server's lock timeouts still count on the wall clock.
+// replaces this text by the time of the bubble.
 const serverClock = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))`
 
 func withSimulatedClock(packet []byte) []byte {
@@ -15,10 +15,13 @@ func withSimulatedClock(packet []byte) []byte {
 	return bytes.ReplaceAll(packet, []byte(serverClock), now)
 }
 
-// withoutIdleTimeout makes a SET of wait_timeout change the variable @wait_timeout instead. Pools close their idle
-// connections in simulated time, so on a busy machine the server would close them first.
-func withoutIdleTimeout(packet []byte) []byte {
-	return bytes.ReplaceAll(packet, []byte(" wait_timeout = "), []byte(" @wait_timeout= ")) // the same length
+// withoutTimeouts makes a SET of the timeouts for idle sessions and row locks change a variable of that name instead. They
+// count on the wall clock, so on a busy machine the server would end a wait that is short in simulated time.
+func withoutTimeouts(packet []byte) []byte {
+	for _, name := range []string{"wait_timeout", "innodb_lock_wait_timeout"} {
+		packet = bytes.ReplaceAll(packet, []byte(" "+name+" = "), []byte(" @"+name+"= ")) // the same length
+	}
+	return packet
 }
 
 type statementID [4]byte
@@ -35,7 +38,7 @@ type timedStatement struct {
 func (p *mysqlProtocol) setClock(command byte, packet []byte) []byte {
 	switch isFirst := packet[3] == 0; {
 	case command == comQuery:
-		return withSimulatedClock(withoutIdleTimeout(packet))
+		return withSimulatedClock(withoutTimeouts(packet))
 	case command == comPrepare:
 		original := bytes.Clone(packet)
 		p.onPrepared = func(id statementID) {
