@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,6 +52,33 @@ func TestStatusHasAProblemOnlyIfAllEndpointsFail(t *testing.T) {
 			}
 		})
 	}
+}
+
+// After each request, the endpoint's key has to wait for its rate for a moment.
+func TestATryOfADeadEndpointIsNoBacklogBehindALimit(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		var looks atomic.Int64
+		b.answer = func(id string, _ int) int {
+			if id == "healthy" {
+				return http.StatusOK
+			}
+			if b.elapsed() > 8*time.Minute && looks.Add(1) <= 3 {
+				if report, err := ops.Status(b.Context(), b.store, nil); err != nil || len(report.Problems) > 0 {
+					b.Errorf("got %+v and the error %v", report.Problems, err)
+				}
+			}
+			return refuses
+		}
+		b.start()
+		for n := range 6 {
+			b.fire(n, n+1, "dead1", "dead2", "healthy")
+			time.Sleep(2 * time.Minute)
+		}
+		if looks.Load() < 3 {
+			b.Errorf("only %d requests were checked", looks.Load())
+		}
+	})
 }
 
 // The endpoint fails for some seconds after a wait that is longer than GiveUpAfter, and in some cases also before it.

@@ -41,7 +41,7 @@ var justFreed = read.NewFact(func(ctx context.Context, st store.Store, s *read.S
 // limited finds backlogs that grow because of a limit. One that shrinks is the purpose of the limit.
 func limited(s *read.State, open []*read.Receiver) (found []Finding) {
 	for _, r := range open {
-		hasOtherCause := r.IsBlocked() || r.Waits.Held > 0 || (r.EndpointsFail && r.Waits.Reason == flow.Deferred)
+		hasOtherCause := r.IsBlocked() || r.Waits.Held > 0 || waitsForEndpoints(r)
 		if !r.IsLimited() || !s.WaitsFor(r, read.LateAfter) || !r.Grows || justFreed.In(s)[r.Key] || hasOtherCause {
 			continue
 		}
@@ -55,6 +55,13 @@ func limited(s *read.State, open []*read.Receiver) (found []Finding) {
 		found = append(found, adviseOwnLane(s, causeOf(r, grows), r))
 	}
 	return found
+}
+
+// waitsForEndpoints reports whether the backlog is that of webhook endpoints that are down. Each try of one uses up its
+// rate for a moment, but a rate is only the cause if about as many deliveries finish as it allows.
+func waitsForEndpoints(r *read.Receiver) bool {
+	isBelowRates := r.Waits.Reason == flow.Rate && r.DonePerMinute*r.LongestRateWait().Minutes() < 0.5
+	return r.EndpointsFail && (r.Waits.Reason == flow.Deferred || isBelowRates)
 }
 
 // limitRemedy only advises a change of the limits if an operator can raise the one that the deliveries are waiting for.
