@@ -89,7 +89,9 @@ type conn struct {
 	kept         *statement    // on the store's own connections, the last prepared one
 
 	mayReadUncommitted bool // so the next step has to set its isolation level
-	isRolledBack       bool // no statement has succeeded since the last deadlock, so none has committed by itself
+	// isRolledBack means that no statement has succeeded since the last conflict, so none has committed by itself. The
+	// server can only tell that a transaction has ended, so after any other error, it counts as possibly committed.
+	isRolledBack bool
 }
 
 // connOf returns nil if an error has closed the connection.
@@ -157,7 +159,7 @@ func (c *conn) note(ctx context.Context, err error) error {
 	if isRejected || sqldb.KindOf(err) == sqldb.NoWrites || (errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errTimeout) {
 		c.from.pools.resets.CompareAndSwap(c.resetsBefore, c.resetsBefore+1)
 	}
-	c.isRolledBack = err != nil && (c.isRolledBack || sqldb.KindOf(err) == sqldb.Deadlock)
+	c.isRolledBack = err != nil && (c.isRolledBack || numberOf(err) == errDeadlock || numberOf(err) == errSnapshotConflict)
 	const errTableDenied, errColumnDenied = 1142, 1143
 	c.denied = c.denied || numberOf(err) == errTableDenied || numberOf(err) == errColumnDenied
 	return err

@@ -19,12 +19,13 @@ func init() { sqldb.RecognizeMySQL(answerIn) }
 
 // The numbers of errors that this package asks for.
 const (
-	errNullValue    = 1048
-	errColumnExists = 1060
-	errIndexExists  = 1061
-	errLockTimeout  = 1205
-	errDeadlock     = 1213
-	errNoSavepoint  = 1305
+	errSnapshotConflict = 1020
+	errNullValue        = 1048
+	errColumnExists     = 1060
+	errIndexExists      = 1061
+	errLockTimeout      = 1205
+	errDeadlock         = 1213
+	errNoSavepoint      = 1305
 
 	errTooManyStatements = 1461
 )
@@ -40,7 +41,7 @@ var kinds = map[sqldb.ErrorKind][]uint16{
 		1036, 1290, 1792, 1836, 1874, // a table, server or transaction that is read-only
 	},
 	sqldb.Unavailable: {
-		1020,                   // MariaDB's conflict with a snapshot
+		errSnapshotConflict,
 		1030, 1037, 1038, 1041, // the engine and memory
 		1040, 1203, 1226, 1461, // limits of connections and statements
 		1045, 1049, 1129, 1130, // the login

@@ -27,23 +27,23 @@ func (d *database) BoundTx() (waybill.Tx, port.Pool) {
 	if d.bound == nil {
 		return nil, nil
 	}
-	return waybill.FromSQL(d.bound.tx), d.home.Pool
+	pool := join.PoolOf(d.bound.tx)
+	if d.bound.conn != nil || pool.DB == nil { // it has the settings of the receivers' pool, and always a connection to spare
+		pool.DB = d.pools.transactions
+	}
+	return waybill.FromSQL(d.bound.tx), pool
 }
 
 const identitySQL = `SELECT ` + join.MySQLServerSQL
 
-// compare is join.Home.Compare. Any database of the store's server will do, because statements name the store's own, and
-// one transaction covers both.
-func (d *database) compare(ctx context.Context, other port.Place) (join.Verdict, error) {
-	if other.Engine != join.MySQL {
-		return join.OtherDatabase, nil
+// compare is join.Home.Compare. The name of the transaction's database doesn't matter, because statements name the store's own.
+func (d *database) compare(ctx context.Context, other port.Place) (_ join.Verdict, err error) {
+	own := port.Place{Engine: join.MySQL, Database: other.Database}
+	if checked := d.server.Load(); checked != nil {
+		own.Server = checked.identity
 	}
-	if checked := d.server.Load(); checked != nil && checked.identity == other.Server { // it needs no connection
-		return join.Here, nil
+	if join.Compare(own, other) == join.OtherServer { // only this needs a connection
+		own.Server, err = sqldb.FindOne(ctx, d.lookup(committed), "ask the store's own connection", scan.One[string], identitySQL)
 	}
-	own, err := sqldb.FindOne(ctx, d.lookup(committed), "ask the store's own connection", scan.One[string], identitySQL)
-	if own != other.Server {
-		return join.OtherServer, err
-	}
-	return join.Here, err
+	return join.Compare(own, other), err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/ambient/txchain"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/spare"
 )
@@ -30,6 +31,10 @@ func (o *operations) acquire(ctx context.Context) (conn *pgxpool.Conn, on *opera
 
 // acquireForTx is acquire for a transaction with several calls.
 func (o *operations) acquireForTx(ctx context.Context) (*pgxpool.Conn, error) {
+	if depth := txchain.Depth(ctx); depth > 0 {
+		conn, _, err := spare.AcquireSecond(ctx, o.pool, depth)
+		return conn, err
+	}
 	if o.needsPool {
 		return o.pool.Acquire(ctx)
 	}

@@ -32,7 +32,7 @@ func (db *DB) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error
 	if err := db.checkOptions(ctx, options); err != nil {
 		return nil, fmt.Errorf("begin a nested transaction: %w", err)
 	}
-	call, conn, err := db.enter(ctx)
+	call, conn, err := db.enterTx(ctx)
 	if call.Tx == nil || err != nil {
 		call.Leave()
 		if err != nil {
@@ -46,7 +46,7 @@ func (db *DB) BeginTx(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error
 		cancel()
 		return nil, err
 	}
-	return &nestedTx{Tx: conn.(pgx.Tx), db: db, savepoint: savepoint, cancel: cancel}, nil
+	return &nestedTx{Tx: conn, db: db, savepoint: savepoint, cancel: cancel}, nil
 }
 
 // outerTx is a transaction of the pool that doesn't commit the half-finished work of a savepoint.
@@ -57,7 +57,7 @@ type outerTx struct {
 }
 
 func (db *DB) beginOuter(ctx context.Context, options pgx.TxOptions) (pgx.Tx, error) {
-	tx, err := db.pool.BeginTx(ctx, options)
+	tx, err := db.beginOnPool(ctx, options)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (db *DB) checkOptions(ctx context.Context, options pgx.TxOptions) error {
 	if options == (pgx.TxOptions{}) {
 		return nil
 	}
-	call, conn, err := db.enter(ctx)
+	call, conn, err := db.enterTx(ctx)
 	defer call.Leave()
 	if call.Tx == nil || err != nil {
 		return err

@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/panics"
 	"github.com/waybill-go/waybill/internal/storage/port"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/join"
 )
@@ -38,7 +37,8 @@ func (o *operations) BoundTx() (waybill.Tx, port.Pool) {
 	tx := port.TxOf(o.tx.handle)
 	switch {
 	case o.pool == nil: // a store of OpenTx only has its transaction
-		return tx, pgxPool{poolOf(tx)}
+		pool, _ := poolOf(tx) // without it, a wrapper gets the error of Locate
+		return tx, pgxPool{pool}
 	case o.sqlPool != nil && o.tx.txType == sqlTx && !o.tx.callers:
 		return tx, join.SQLPool{DB: o.sqlPool}
 	}
@@ -49,25 +49,14 @@ func (o *operations) BoundTx() (waybill.Tx, port.Pool) {
 func (o *operations) compare(ctx context.Context, other port.Place) (join.Verdict, error) {
 	own := o.place.Load()
 	if own == nil || (own.HasNameOf(other) && own.Server != other.Server) {
-		found, err := findOne(ctx, o, "ask the store's own connection", scanPlace, join.PostgresPlaceSQL)
+		found, err := findOne(ctx, o, "ask the store's own connection", join.ScanPostgresPlace, join.PostgresPlaceSQL)
 		if err != nil {
 			return 0, err
 		}
 		own = &found
 		o.place.Store(own)
 	}
-	switch {
-	case !own.HasNameOf(other):
-		return join.OtherDatabase, nil
-	case own.Server != other.Server:
-		return join.OtherServer, nil
-	}
-	return join.Here, nil
-}
-
-func scanPlace(r scan.Row, place *port.Place) error {
-	place.Engine = join.Postgres
-	return r.Scan(&place.Database, &place.Server, &place.SearchPath)
+	return join.Compare(*own, other), nil
 }
 
 // checkSQLPool returns an error unless a receiver's transaction from Options.SQL can record its success.
@@ -97,7 +86,7 @@ func (o *operations) checkSQLPool(ctx context.Context) error {
 func originOf(tx waybill.Tx) (origin any) {
 	defer panics.Catch(new(error)) // a program's own type need not implement Conn
 	inner, _ := join.Handle(tx).(waybill.Tx)
-	if pool := poolOf(inner); pool != nil {
+	if pool, _ := poolOf(inner); pool != nil {
 		return pool
 	}
 	if handle, isPgx := tx.(pgx.Tx); isPgx && handle.Conn() != nil {
@@ -120,10 +109,10 @@ func (p pgxPool) LocateIn(ctx context.Context, tx waybill.Tx) (port.Place, error
 		session = checked.session
 	}
 	var found []port.Place
-	if err := session.send(ctx, []statement{query(&found, scanPlace, join.PostgresPlaceSQL)}); err != nil {
+	if err := session.send(ctx, []statement{query(&found, join.ScanPostgresPlace, join.PostgresPlaceSQL)}); err != nil {
 		return port.Place{}, err
 	}
-	if poolOf(tx) == p.pool {
+	if pool, _ := poolOf(tx); pool == p.pool {
 		found[0].Settings = p.customSettings()
 	}
 	return found[0], nil

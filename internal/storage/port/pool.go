@@ -27,6 +27,8 @@ type Place struct {
 	SearchPath string // only in PostgreSQL; each schema is followed by a comma
 	// Settings are the custom ones, such as a tenant for row-level security. They are nil if they are unknown.
 	Settings map[string]string
+	// Session has the options that change what a statement does, as name=value, in the same order for each pool of an engine.
+	Session []string
 }
 
 // HasNameOf reports whether two databases have the same engine and name. They can still be on different servers.
@@ -38,8 +40,10 @@ func (p Place) HasNameOf(other Place) bool {
 // The store's search_path may be longer, because further schemas at its end don't hide any table.
 func (p Place) Difference(store Place) string {
 	switch {
-	case !p.HasNameOf(store) || p.Server != store.Server:
+	case p.Server != store.Server:
 		return "are connected to different servers"
+	case !p.HasNameOf(store):
+		return "have the default databases " + store.Database + " and " + p.Database
 	case !strings.HasPrefix(store.SearchPath, p.SearchPath):
 		return "have the search_paths {" + strings.TrimSuffix(store.SearchPath, ",") + "} and {" +
 			strings.TrimSuffix(p.SearchPath, ",") + "}"
@@ -54,4 +58,15 @@ func (p Place) Difference(store Place) string {
 		}
 	}
 	return ""
+}
+
+// DifferenceInSession is Difference that also compares the Session.
+func (p Place) DifferenceInSession(store Place) string {
+	difference := p.Difference(store)
+	for i := 0; difference == "" && i < min(len(p.Session), len(store.Session)); i++ {
+		if p.Session[i] != store.Session[i] {
+			difference = "have " + store.Session[i] + " and " + p.Session[i]
+		}
+	}
+	return difference
 }

@@ -8,6 +8,9 @@
 // lock or call a targets function, and the extensions of leases must not wait behind that. A third one is for
 // searches that are too slow for the first, such as the count of a large backlog that alerts depend on.
 //
+// Work that leaves the program's transaction has a fourth, because otherwise requests that all need a second connection
+// would wait for each other for ever. If it leaves again, it gets yet another.
+//
 // All stores and queues on a pool share its spare connections. Each is a pool of size one with the configuration of the
 // application's pool, so it has the same hooks.
 package spare
@@ -71,7 +74,7 @@ type purpose int
 const (
 	forCalls purpose = iota
 	forTx
-	forSlowSearches
+	forSlowSearches // greater values are for the depths of AcquireSecond
 )
 
 var (
@@ -94,6 +97,29 @@ func AcquireForTx(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error
 func AcquireForSlowSearch(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	conn, _, err := acquire(ctx, key{pool, forSlowSearches})
 	return conn, err
+}
+
+// AcquireSecond is Acquire for a program that is already holding a connection, with the result of txchain.Depth.
+func AcquireSecond(ctx context.Context, pool *pgxpool.Pool, depth int) (conn *pgxpool.Conn, isSpare bool, err error) {
+	return acquire(ctx, key{pool, forSlowSearches + purpose(depth)})
+}
+
+// SecondPool is AcquireSecond for a caller that wants a pool, which releases its connections by itself. Call leave once
+// that has handed one out. The wait for either pool ends, because the last program to fill the application's gets the spare.
+func SecondPool(ctx context.Context, pool *pgxpool.Pool, depth int) (_ *pgxpool.Pool, leave func()) {
+	if depth == 0 || !IsFull(pool) || extraconn.Check(pool) != nil {
+		return pool, func() {}
+	}
+	conn, isSpare, err := AcquireSecond(ctx, pool, depth)
+	if err == nil { // otherwise the caller gets that error from the pool
+		defer conn.Release()
+	}
+	if isSpare {
+		if s, err := join(key{pool, forSlowSearches + purpose(depth)}); err == nil {
+			return s.pool, s.leave
+		}
+	}
+	return pool, func() {}
 }
 
 func acquire(ctx context.Context, k key) (conn *pgxpool.Conn, isSpare bool, err error) {

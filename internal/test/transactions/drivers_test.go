@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -213,6 +214,54 @@ func TestAPoolIsOnlyAskedOnce(t *testing.T) {
 		}
 		if n := asked.Load(); n != 2 {
 			t.Errorf("two pools were asked %d times", n)
+		}
+	})
+}
+
+// From Go 1.27, pgx's driver can scan an array into a slice.
+func TestAPreparedStatementScansWhatItsPoolCan(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newShop(t, "stdlib")
+		const text = `SELECT 'a', ARRAY[1, 2], NULL::text`
+		scan := func(row *sql.Row) string {
+			var name string
+			var numbers []int
+			var missing *string
+			err := row.Scan(&name, &numbers, &missing)
+			return fmt.Sprint(name, numbers, missing, err == nil)
+		}
+		statement, err := s.sql.PrepareContext(t.Context(), text)
+		s.must(err)
+		defer statement.Close()
+		if got, want := scan(statement.QueryRow()), scan(s.pool.QueryRow(text)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+// queryErrors is a tracer of pgx.
+type queryErrors struct{ all []error }
+
+func (*queryErrors) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+	return ctx
+}
+
+func (q *queryErrors) TraceQueryEnd(_ context.Context, _ *pgx.Conn, data pgx.TraceQueryEndData) {
+	q.all = append(q.all, data.Err)
+}
+
+func TestATracerSeesNoErrorOfAFireThatSucceeds(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s, traced := newShop(t, "stdlib"), new(queryErrors)
+		config := services.PoolConfig(t, s.database.URL()).ConnConfig
+		config.Tracer = traced
+		pool := stdlib.OpenDB(*config)
+		defer pool.Close()
+		s.must(sqltx.NewDB(pool).InTx(t.Context(), s.fireAll))
+		if err := errors.Join(traced.all...); err != nil || len(traced.all) == 0 || s.database.Count("event") != 1 {
+			t.Errorf("%d events, and %d queries with the errors %v", s.database.Count("event"), len(traced.all), err)
 		}
 	})
 }

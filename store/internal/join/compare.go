@@ -76,8 +76,8 @@ func (f *Finder) compare(pool port.Pool, c *comparison) {
 	if err != nil {
 		c.err = fmt.Errorf("%w: %w", errCompare, err)
 	}
-	// A restart between the two answers makes one server look like two, so ask again before the next refusal.
-	isConclusive := c.own.Difference(c.other) == "" || !c.own.HasNameOf(c.other)
+	// A restart or a new setting between the two answers makes one server look like two, so ask again before the next refusal.
+	isConclusive := c.own.DifferenceInSession(c.other) == "" || Compare(c.own, c.other) == OtherDatabase
 	if err != nil || !isConclusive {
 		f.comparisons.Delete(pool)
 	}

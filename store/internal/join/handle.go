@@ -1,8 +1,10 @@
 package join
 
 import (
+	"database/sql"
+	"errors"
+	"fmt"
 	"reflect"
-	"sync/atomic"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/ambient/txchain"
@@ -34,16 +36,17 @@ func turnOf(link *txchain.Link) *txchain.Turn {
 	return link.Turn.Load()
 }
 
-// isClosed reads the private fields of pgx and database/sql, which have no method for this. In doubt it returns false.
+// isClosed reads private fields of pgx, which has no method for this. In doubt it returns false, so that its callers refuse
+// the call, or leave the error to the driver.
 func isClosed(tx waybill.Tx) bool {
+	if own, isSQL := Handle(tx).(*sql.Tx); isSQL {
+		return isDone(own)
+	}
 	value := reflect.Indirect(reflect.ValueOf(Handle(tx)))
 	if value.Kind() != reflect.Struct {
 		return false
 	}
 	switch value.Type().String() {
-	case "sql.Tx":
-		done := value.FieldByName("done")
-		return done.IsValid() && done.Type() == reflect.TypeFor[atomic.Bool]() && (*atomic.Bool)(done.Addr().UnsafePointer()).Load()
 	case "pgxpool.Tx":
 		conn := value.FieldByName("c")
 		return conn.Kind() == reflect.Pointer && conn.IsNil()
@@ -54,17 +57,20 @@ func isClosed(tx waybill.Tx) bool {
 	return false
 }
 
-// Field returns the field of type *T in a struct, or nil. The drivers' transactions know their pools, but don't have a
-// method that returns them.
-func Field[T, S any](from *S) *T {
+// isDone doesn't reach the driver, because a transaction that is still open refuses a statement of no pool.
+func isDone(tx *sql.Tx) bool { return errors.Is(tx.Stmt(new(sql.Stmt)).Close(), sql.ErrTxDone) }
+
+// Field returns the field of type *T in a struct. The drivers' transactions know their pools, but don't have a method that
+// returns them. It returns nil for nil, and an error if a later release doesn't have such a field.
+func Field[T, S any](from *S) (*T, error) {
 	if from == nil {
-		return nil
+		return nil, nil
 	}
 	value := reflect.ValueOf(from).Elem()
 	for i := range value.NumField() {
 		if value.Field(i).Type() == reflect.TypeFor[*T]() {
-			return (*T)(value.Field(i).UnsafePointer()) // Interface would panic for an unexported field
+			return (*T)(value.Field(i).UnsafePointer()), nil // Interface would panic for an unexported field
 		}
 	}
-	return nil
+	return nil, fmt.Errorf("this version of %T doesn't show its %T: upgrade Waybill, or go back to the previous version", from, new(T))
 }

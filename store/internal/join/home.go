@@ -48,6 +48,19 @@ const (
 	OtherServer           // it isn't remembered, because a failover between the two answers looks the same
 )
 
+// Compare decides for stores and wrappers whether a transaction at one place can write to the tables at another. In MySQL,
+// one transaction covers all databases of its server.
+func Compare(own, other port.Place) Verdict {
+	switch {
+	case own.Engine == MySQL && other.Engine == MySQL && own.Server == other.Server:
+	case !own.HasNameOf(other):
+		return OtherDatabase
+	case own.Server != other.Server:
+		return OtherServer
+	}
+	return Here
+}
+
 // ErrOtherDatabase is for a transaction in which a store can't write.
 var ErrOtherDatabase = errors.New("the transaction is on another database than the store")
 

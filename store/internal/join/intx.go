@@ -47,7 +47,8 @@ func (f *Finder) InTx(
 	return err
 }
 
-const undoTimeout = 10 * time.Second
+// UndoTimeout limits the statements that follow a failure, because they also run if the context has ended.
+const UndoTimeout = 10 * time.Second
 
 var (
 	errShared = errors.New("another goroutine, or a call with the outer context, has used it during this nested transaction")
@@ -114,7 +115,7 @@ func (s *Savepoint) End(failure error) (err error) {
 		}
 		err = fmt.Errorf("end a nested transaction: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), UndoTimeout)
 	defer cancel()
 	if closing.IsShared {
 		undoErr = errShared

@@ -143,7 +143,12 @@ func TestNeverUsesTheTransactionOfAnotherDatabase(t *testing.T) {
 		rollBack()
 		inner.expectBookings(3)
 
-		outer.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return inner.book(ctx) })
+		outer.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error {
+			if strings.HasSuffix(t.Name(), "mysql") { // its transaction covers all databases of the server
+				ctx = waybill.WithTx(ctx, nil)
+			}
+			return inner.book(ctx)
+		})
 		outer.expectBookings(0)
 		inner.expectBookings(5)
 	})
@@ -431,4 +436,40 @@ func (b *testBundle) expectReceiverFails(want string, run func(context.Context) 
 	noError(b.t, err)
 	b.deliver()
 	expectError(b.t, want, got)
+}
+
+func TestARepositoryBehavesInAReceiverAsElsewhereOrIsRefused(t *testing.T) {
+	t.Parallel()
+	for parameter, want := range map[string]string{
+		"time_zone=%27%2B02%3A00%27": "time_zone=+02:00",
+		"sql_mode=ANSI_QUOTES":       "sql_mode=ANSI_QUOTES",
+		"parseTime=true":             "parseTime=true",
+		"loc=Etc%2FGMT-2":            "loc",
+	} {
+		bubble.Run(t, want, func(t *testing.T) {
+			b := setupSQL(t, mysqlKind)
+			b.expectReceiverFails(want, wrapSQL(t, services.MySQLPool(t, b.database.URL(), parameter)).book)
+		})
+	}
+	for name, value := range map[string]string{"TimeZone": "Etc/GMT-2", "default_transaction_isolation": "serializable"} {
+		bubble.Run(t, name, func(t *testing.T) {
+			b := setupPgx(t)
+			config := services.PoolConfig(t, b.database.URL())
+			config.ConnConfig.RuntimeParams[name] = value
+			pool, err := pgxpool.NewWithConfig(t.Context(), config)
+			noError(t, err)
+			t.Cleanup(pool.Close)
+			b.expectReceiverFails(name+"="+value, wrapPgx(t, pool).book)
+			expectError(t, "use one pool for both", b.inTx(t.Context(), wrapPgx(t, pool).book))
+		})
+	}
+}
+
+func TestAReceiversWriteNeverLeavesItsTransactionForAnotherDatabaseOfMySQL(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b, app := setupSQL(t, mysqlKind), setupSQL(t, mysqlKind)
+		b.expectReceiverFails("default databases", app.book)
+		app.expectBookings(0)
+	})
 }
