@@ -36,6 +36,9 @@ RACEFLAGS = -gcflags=modernc.org/...=-d=checkptr=0 \
 # The JSON Lines file of `make bench-payloads`
 PAYLOADS ?= $(BIN)/github-webhooks.jsonl
 
+# The newest release of Go that Waybill is tested with. The go command downloads it from the module proxy.
+NEWEST_GO ?= go1.27.3
+
 # The archives of `make dist`
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
@@ -111,10 +114,10 @@ IN_OTHERS = $(foreach part,$(filter $(@:rest=%),$(SOAK_PARTS)),$(IN_$(part)))
 IN_PART   = $(if $(filter %-rest,$@),$(filter-out $(IN_OTHERS),$(1)),$(filter $(or $(IN_$@),%),$(1)))
 
 .DEFAULT_GOAL := help
-.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule kafka bench-kafka lint compat old-program newest test-newest vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random soak-parts $(SOAK_PARTS) macos matrix services services-stop
+.PHONY: help demo build dist test test-system test-mysql race race-all asynq-newest sqlmodule kafka bench-kafka lint compat old-program newest test-newest newest-go vulncheck model bench bench-backends bench-payloads bench-scale bench-flow bench-loss bench-replay incident soak soak-race soak-long soak-random soak-parts $(SOAK_PARTS) macos matrix services services-stop
 
 # Fewer garbage collections make the compiler, the linker, the linters and the tests faster.
-build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest macos soak-long soak-random $(SOAK_PARTS): export GOGC ?= 400
+build test test-system test-mysql sqlmodule race race-all lint compat old-program asynq-newest newest-go macos soak-long soak-random $(SOAK_PARTS): export GOGC ?= 400
 
 race race-all: export GORACE = atexit_sleep_ms=0
 
@@ -170,7 +173,7 @@ kafka: ## test the Kafka example with the oldest and newest clients, kills, outa
 	@$(WITH_TOOLS); cd $(KAFKA); $(TOTALS) $@ $(SOAK) -parallel 4 .
 
 lint: ## run gofmt, go vet and staticcheck
-	@GO='$(GO)' internal/test/lint.sh
+	@GO='$(GO)' NEWEST_GO=$(NEWEST_GO) internal/test/lint.sh
 
 macos: ## check that the code and all its tests compile for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) vet -tags soak,matrix ./...
@@ -188,9 +191,14 @@ newest: ## write the newest versions of the dependencies to cmd/newest.mod, for 
 	@cmd/newest.sh
 
 # GOFLAGS also reaches the programs that tests build.
-test-newest: ## run the quick tests and the system tests with the versions in cmd/newest.mod
+test-newest: export GOTOOLCHAIN = $(NEWEST_GO)
+test-newest: ## run the quick tests and the system tests with the newest Go, and the versions in cmd/newest.mod
 	@$(WITH_TOOLS); export GOFLAGS="$$($(GO) env GOFLAGS) -modfile=$(abspath cmd/newest.mod)"; \
 	$(TOTALS) $@ $(SYSTEM) $(ARGS) $(PKG)
+
+# These depend on details of database/sql, which can change with any release.
+newest-go: ## run the quick tests of transactions with the newest Go
+	@GOTOOLCHAIN=$(NEWEST_GO) $(MAKE) --no-print-directory test PKG='./internal/test/transactions ./store/internal/join ./store/sqltx'
 
 vulncheck: ## look for known vulnerabilities in the released programs; needs Go's vulnerability database
 	$(GO) build -modfile=cmd/newest.mod -o $(BIN)/newest/ ./cmd/bridge

@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: ${{ fromJSON(inputs.steps || '["test", "test-system", "race", "lint", "compat"]') }}
+        step: ${{ fromJSON(inputs.steps || '["test", "test-system", "race", "newest-go", "lint", "compat"]') }}
     runs-on: ubuntu-latest
     timeout-minutes: ${{ (matrix.step == 'race-all' || matrix.step == 'test-newest') && 180 || 60 }}
     # As root on Debian, .ci/run installs the servers and tools that it needs. The tests kill processes, which only an

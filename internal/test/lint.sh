@@ -11,8 +11,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # staticcheck isn't in go.mod, so Go asks the module proxy about it even if it has been downloaded before. It is therefore
-# only installed once, and a failed connection gets two more tries.
-install_staticcheck() { GOBIN=$work "$go" install honnef.co/go/tools/cmd/staticcheck@v0.8.2; }
+# only installed once, and a failed connection gets two more tries. It can't read code for a newer Go than its own.
+install_staticcheck() { GOTOOLCHAIN=$NEWEST_GO GOBIN=$work "$go" install honnef.co/go/tools/cmd/staticcheck@v0.8.2; }
 install_staticcheck || install_staticcheck || install_staticcheck
 PATH=$("$go" env GOROOT)/bin:$PATH
 
@@ -72,6 +72,11 @@ done
 for package in $(unseen | sed -n 's|/[^/]*_darwin\.go$||p' | sort -u); do
 	echo "lint ./$package/ for macOS"
 	GOOS=darwin check . $(files_for darwin "$package")
+done
+
+for package in $(unseen | sed -n 's|/[^/]*_go1[0-9]*\.go$||p' | sort -u); do
+	echo "lint ./$package/ for $NEWEST_GO"
+	GOTOOLCHAIN=$NEWEST_GO check . "./$package"
 done
 
 for file in $(unseen); do
