@@ -152,20 +152,6 @@ func (b *Backend) declare(ctx context.Context, s *session, queue string) error {
 	return nil
 }
 
-// inspect returns the state of the queue, or an error if it does not exist. From RabbitMQ 4.2.6
-// on, it needs a permission on the queue.
-func (s *session) inspect(ctx context.Context, queue string) (state amqp.Queue, err error) {
-	err = s.callAside(ctx, "inspect queue "+queue, func(channel *amqp.Channel) (err error) {
-		state, err = channel.QueueDeclarePassive(queue, durable, autoDelete, exclusive, noWait, nil)
-		return err
-	})
-	if code(err) == amqp.AccessRefused {
-		err = fmt.Errorf("%w: let the user configure or read the queue (rabbitmqctl set_permissions); "+
-			"RabbitMQ 4.2.6 and 4.3.0 accept only configure", err)
-	}
-	return state, err
-}
-
 // Depth counts the waiting messages. Without any message and subscribed slot the number is
 // unknown, because RabbitMQ also returns 0 for both if the leader of a quorum queue is slow. It
 // is also unknown for a missing queue, because its node may be down.

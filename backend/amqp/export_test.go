@@ -19,3 +19,6 @@ func (i *Inbox) SetForeign(d time.Duration) { i.times.foreign = d }
 
 // SetLimits changes how long later messages wait for one that fails, and how long one attempt can take.
 func (i *Inbox) SetLimits(wait, timeout time.Duration) { i.times.wait, i.times.timeout = wait, timeout }
+
+// SetLost changes how long RabbitMQ needs to give up on a silent node.
+func (i *Inbox) SetLost(d time.Duration) { i.times.lost = d }

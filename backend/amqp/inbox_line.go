@@ -79,10 +79,13 @@ func (r *inboxRun) advanceLineAfresh(ctx context.Context) {
 }
 
 // reportReading is for a subscription that can store messages.
-func (r *inboxRun) reportReading() {
-	if err := r.line.err; err != nil {
+func (r *inboxReader) reportReading() {
+	switch err := r.line.err; {
+	case err != nil:
 		r.report(inboxes.Failing, fmt.Errorf("pass on the messages that are set aside: %w", err))
-	} else {
+	case r.isAlone && r.isAutoDelete:
+		r.report(inboxes.Reading, errAutoDelete)
+	default:
 		r.report(inboxes.Reading, nil)
 	}
 }

@@ -38,5 +38,9 @@ func (r *inboxRun) keepsOrder(ctx context.Context, m *inboxMessage) bool {
 // down, it goes by what it knows, because the next write or probe deals with that.
 func (r *inboxReader) mustResubscribe(ctx context.Context, age time.Duration) bool {
 	_ = r.readReceivers(ctx, age)
-	return r.isAlone != r.isOrdered("")
+	isOrdered := r.isOrdered("")
+	if r.isAlone != isOrdered && r.mustStay(ctx) {
+		r.isAlone = isOrdered
+	}
+	return r.isAlone != isOrdered
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"runtime"
 	"slices"
 	"strings"
@@ -21,6 +23,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -98,32 +101,162 @@ func TestInboxWaitsForAnotherConsumerOfAnOrderedQueue(t *testing.T) {
 	b.wantOrders(1, 2, 3)
 }
 
-func TestInboxRefusesToStandByForAnAutoDeleteQueue(t *testing.T) {
+func TestInboxWaitsForAnotherConsumerAfterItsOwnHasLeft(t *testing.T) {
+	onEachBilling(t, func(b *billing) {
+		stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+		b.awaitLog(1, logReading)
+		stop()
+		wantNoError(b, b.channel.Qos(1, 0, false))
+		_, err := b.channel.Consume("orders", "stuck", false, false, false, false, nil)
+		wantNoError(b, err)
+		b.publish("orders", orderMessages(1, 3)...)
+		inbox := b.orderedInbox(b.open(inOrder), time.Hour, toOrder)
+		inbox.SetForeign(0)
+		inbox.SetLost(time.Hour)
+		b.start(inbox.Run)
+		b.wantProblem("a consumer that isn't one of this service's inboxes", "")
+	})
+}
+
+// A load balancer does this to the clients of a frozen node. RabbitMQ then still has messages for the lost consumer.
+func TestInboxWaitsForALostConnectionThatRabbitMQStillHas(t *testing.T) {
+	b := postgresBilling(t)
+	balancer := newBalancer(t, hostOf(b.url))
+	st := b.open(inOrder)
+	inbox, err := amqp.NewInbox(st, strings.Replace(b.url, hostOf(b.url), balancer.Addr().String(), 1)+"?heartbeat=600", "orders", toOrder, b.options)
+	wantNoError(t, err)
+	inbox.SetTick(20 * time.Millisecond)
+	b.start(inbox.Run)
+	b.awaitLog(1, logReading)
+	client, server := <-balancer.links, <-balancer.links
+	wantNoError(t, client.Close())
+	b.awaitLog(1, logStandby)
+	b.publish("orders", orderMessages(1, 300)...)
+	from := balancer.requests.Load()
+	poll.Until(t, "the Inbox has had another look, many times", func() bool { return balancer.requests.Load() > from+200 })
+	wantNoError(t, server.Close())
+	b.wantOrders(span(1, 300)...)
+}
+
+// balancer is a proxy that doesn't pass on the end of a connection.
+type balancer struct {
+	net.Listener
+	links    chan net.Conn // each client, followed by its server
+	requests atomic.Int64
+}
+
+func (b *balancer) Write(data []byte) (int, error) {
+	b.requests.Add(1)
+	return len(data), nil
+}
+
+func newBalancer(t *testing.T, target string) *balancer {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	wantNoError(t, err)
+	b := &balancer{Listener: listener, links: make(chan net.Conn, 1000)}
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				close(b.links)
+				return
+			}
+			if server, err := net.Dial("tcp", target); err == nil {
+				b.links <- client
+				b.links <- server
+				go func() { _, _ = io.Copy(io.MultiWriter(server, b), client) }()
+				go func() { _, _ = io.Copy(client, server) }()
+			}
+		}
+	}()
+	t.Cleanup(func() {
+		_ = listener.Close()
+		for conn := range b.links {
+			_ = conn.Close()
+		}
+	})
+	return b
+}
+
+func (b *billing) makeAutoDelete(isDurable bool) {
+	_, err := b.channel.QueueDelete("orders", false, false, false)
+	wantNoError(b, err)
+	if _, err = b.channel.QueueDeclare("orders", isDurable, true, false, false, nil); err != nil && !isDurable {
+		b.Skip("this RabbitMQ only allows durable queues:", err)
+	}
+	wantNoError(b, err)
+}
+
+func TestReplicasShareAnAutoDeleteQueue(t *testing.T) {
 	for _, isDurable := range []bool{true, false} {
 		t.Run(fmt.Sprint("durable=", isDurable), func(t *testing.T) {
 			b := postgresBilling(t)
-			_, err := b.channel.QueueDelete("orders", false, false, false)
-			wantNoError(t, err)
-			if _, err = b.channel.QueueDeclare("orders", isDurable, true, false, false, nil); err != nil && !isDurable {
-				t.Skip("this RabbitMQ only allows durable queues:", err)
-			}
-			wantNoError(t, err)
-			b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
-			b.awaitLog(1, logReading) // one replica is no worse off than any other consumer of such a queue
-
+			b.makeAutoDelete(isDurable)
+			stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+			b.awaitLog(1, logReading)
 			second := b.open(inOrder)
 			b.start(b.orderedInbox(second, time.Hour, toOrder).Run)
-			poll.Until(t, "the second replica decides", func() bool {
-				return len(b.log.Lines(logStandby))+len(b.log.Lines("auto-delete")) > 0
+			b.awaitConsumers(2)
+			poll.Until(t, "the status explains it, without an alarm", func() bool {
+				report, err := ops.Status(t.Context(), second, nil)
+				return err == nil && strings.Contains(fmt.Sprint(report.Hints), "the order can't hold") && len(b.inboxProblems(second)) == 0
 			})
-			b.log.Want(t, 0, logStandby)
-			if err := check(t, second); err == nil || !strings.Contains(err.Error(), "x-expires") {
-				t.Errorf("the check returned %v, so a rolling deploy would stop the replica that keeps the queue alive", err)
-			}
-			b.publish("orders", orderMessages(1, 3)...)
-			b.wantOrders(1, 2, 3)
+			wantNoError(t, check(t, second))
+			stop()
+			b.awaitConsumers(1)
+			b.publish("orders", orderMessages(1, 100)...)
+			b.wantOrders(span(1, 100)...)
 		})
 	}
+}
+
+func TestANewOrderedReceiverDoesNotDeleteAQueue(t *testing.T) {
+	b := postgresBilling(t)
+	b.makeAutoDelete(true)
+	b.start(b.orderedInbox(b.open(), time.Hour, toOrder).Run)
+	b.awaitLog(1, logReading)
+	b.startLedger()
+	poll.Until(t, "the Inbox has noticed the receiver", func() bool {
+		report, err := ops.Status(t.Context(), b.open(), nil)
+		return err == nil && (len(report.Hints) > 0 || len(b.log.Lines("no queue")) > 0)
+	})
+	b.awaitConsumers(1)
+	b.publish("orders", orderMessages(1, 3)...)
+	b.wantOrders(1, 2, 3)
+}
+
+func TestADatabaseOutageDoesNotDeleteAQueue(t *testing.T) {
+	for name, messages := range map[string]int{"busy": 300, "idle": 0} {
+		t.Run(name, func(t *testing.T) {
+			b := postgresBilling(t)
+			b.makeAutoDelete(true)
+			st, database := b.openBehindProxy()
+			probes := &countedProbes{Store: st}
+			inbox := b.orderedInbox(probes, time.Hour, toOrder)
+			inbox.SetGiveWay(0)
+			inbox.SetIdle(0)
+			b.start(inbox.Run)
+			b.awaitLog(1, logReading)
+			database.Cut()
+			b.publish("orders", orderMessages(1, messages)...)
+			from := probes.calls.Load()
+			poll.Until(t, "several probes have failed", func() bool { return probes.calls.Load() > from+3 })
+			database.Restore()
+			b.awaitConsumers(1)
+			b.publish("orders", orderMessages(messages+1, messages+1)...)
+			b.wantOrders(span(1, messages+1)...)
+		})
+	}
+}
+
+type countedProbes struct {
+	store.Store
+	calls atomic.Int64
+}
+
+func (c *countedProbes) Transaction(ctx context.Context, txType string, f func(context.Context, any, store.Store) error) error {
+	c.calls.Add(1)
+	return c.Store.Transaction(ctx, txType, f)
 }
 
 func TestInboxStandsByForAClassicQueueThatStays(t *testing.T) {
@@ -399,4 +532,45 @@ func TestAnInboxWithoutARelayNoticesANewOrderedSubscriber(t *testing.T) {
 	b.awaitLog(2, logReading)
 	b.startLedger()
 	b.awaitLog(1, logStandby)
+}
+
+// The Inbox's program has neither a relay nor a receiver, and it has two replicas.
+func TestAnOrderedSubscriberRunsMessagesInTheOrderOfTheQueue(t *testing.T) {
+	onEachBilling(t, func(b *billing) {
+		const accounts, orders = 5, 200
+		var mu sync.Mutex
+		got := map[int][]int{}
+		ledger := waybill.NewRegistry("ledger")
+		waybill.Declare[orderPlaced](ledger, "order.placed")
+		byAccount := waybill.KeyOf(func(order orderPlaced) string { return fmt.Sprint(order.ID % accounts) })
+		waybill.On(ledger, "ledger.book", func(_ context.Context, order orderPlaced) error {
+			mu.Lock()
+			defer mu.Unlock()
+			got[order.ID%accounts] = append(got[order.ID%accounts], order.ID)
+			return nil
+		}, waybill.Options{Flow: &waybill.Flow{Ordered: true, Key: byAccount}, Subscribe: true, Lane: "ledger"})
+		b.deliver(b.db.Open(ledger))
+		b.awaitCount(1, "subscription WHERE receiver = 'ledger.book'")
+		b.awaitCount(1, `declaration WHERE kind = 'receiver' AND name = 'ledger.book'`)
+		var failures atomic.Int64
+		for range 2 {
+			reg := waybill.NewRegistry("shop")
+			waybill.Declare[orderPlaced](reg, "order.placed")
+			b.start(b.orderedInbox(b.db.Open(reg), time.Hour, func(message amqp091.Delivery) (any, error) {
+				if message.MessageId == "5" && failures.Add(1) <= 10 {
+					return nil, errors.New("the lookup is down")
+				}
+				return toOrder(message)
+			}).Run)
+		}
+		b.publish("orders", orderMessages(1, orders)...)
+		b.awaitCount(orders, "history WHERE receiver = 'ledger.book' AND outcome = 'succeeded'")
+		mu.Lock()
+		defer mu.Unlock()
+		for account, ids := range got {
+			if !slices.IsSorted(ids) {
+				b.Errorf("account %d got %v", account, ids)
+			}
+		}
+	})
 }

@@ -26,7 +26,8 @@ type inboxRun struct {
 	barrier  barrier
 	line     inboxLine
 	survived int64 // the event of the last suspect that it has tried
-	isKept   bool  // as far as it can tell, RabbitMQ keeps the queue while that has no consumer
+
+	isKept, isAutoDelete bool // the answer of mustStay, if it has one
 
 	receivers   *subscriptions.Subscribers
 	receiversAt time.Time // when it last tried to read them
@@ -37,7 +38,7 @@ type inboxRun struct {
 // trying, and reports the cause in its log, in bridge.Check and in the status.
 //
 // You can call it in any number of processes. If your service has an ordered receiver, only one of them reads at a time,
-// and only while the queue has no other consumer.
+// and only while the queue has no other consumer, unless the queue is auto-delete.
 func (i *Inbox) Run(ctx context.Context) error {
 	ctx = tracing.Detach(ctx)
 	state, forget := inboxes.Start(i.store, i.queue)
@@ -72,7 +73,7 @@ func (i *Inbox) Run(ctx context.Context) error {
 		}
 		r.report(inboxes.Failing, err)
 		i.quiet.WarnContext(ctx, "the inbox isn't reading its queue, trying again", "error", err)
-		if isReading, err := r.isReplicaReading(ctx); !isReading && err == nil { // what is stored doesn't need RabbitMQ
+		if isReading, err := r.isReplicaReading(ctx, ""); !isReading && err == nil { // what is stored doesn't need RabbitMQ
 			r.advanceLineAfresh(ctx)
 		}
 		clock.Sleep(ctx, retryWait(failures))
@@ -121,9 +122,11 @@ func (r *inboxRun) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	defer s.socket.intake.abandon()
 	reader := &inboxReader{inboxRun: r, session: s, isAlone: r.isOrdered("")}
+	lingering, stop := withGrace(ctx)
+	defer stop()
+	defer reader.leave(lingering)
+	r.isAutoDelete = false // the queue may be a new one
 	if reader.isAlone || r.barrier.sweeps > 0 {
 		err = reader.subscribeAlone(ctx)
 	} else {
@@ -133,9 +136,9 @@ func (r *inboxRun) serve(ctx context.Context) error {
 		return reader.asBarrier(err)
 	}
 	r.log.InfoContext(ctx, "the inbox is reading its queue")
-	r.report(inboxes.Reading, nil)
-	defer r.state.SetStuck(0, nil)
 	r.line = inboxLine{isOpen: true}
+	reader.reportReading()
+	defer r.state.SetStuck(0, nil)
 	err = reader.read(ctx)
 	reader.endSweep(ctx, err)
 	return reader.asBarrier(err)

@@ -1,10 +1,10 @@
 package amqp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -17,15 +17,15 @@ import (
 
 // To keep a queue's order, only one consumer may read it. Quorum queues ignore exclusive consumers, and an election in the
 // database would know neither a consumer of another release, nor whether a frozen replica still has messages. So a replica
-// subscribes once RabbitMQ says that nobody else has. A lock in the database keeps two from deciding that together.
+// subscribes once RabbitMQ says that nobody else has, apart from the lost subscriptions that inbox_lost.go keeps count of. A
+// lock in the database keeps two from deciding that together.
 
 var (
-	errTaken      = errors.New("the queue has another consumer")
-	errMayBeTaken = errors.New("another replica has recently said that it is reading the queue")
-	errForeign    = errors.New("the queue has a consumer that isn't one of this service's inboxes: " +
-		"stop it, because only one consumer can keep the order")
-	errAutoDelete = errors.New("the queue is auto-delete, so RabbitMQ would delete its messages when one replica takes over " +
-		"from another to keep the order: use a queue with x-expires instead")
+	errTaken   = errors.New("the queue may have another consumer")
+	errForeign = errors.New("the queue has a consumer that isn't one of this service's inboxes: " +
+		"stop it, because only one consumer can keep the order (if it was on a RabbitMQ node that is down, start that node)")
+	errAutoDelete = errors.New("the queue is auto-delete, so every replica has to read it, and the order can't hold: " +
+		"if an ordered receiver gets these messages, use a queue with x-expires instead")
 )
 
 const (
@@ -39,34 +39,26 @@ const (
 
 // subscribeAlone waits until the queue has no other consumer, and then subscribes.
 func (r *inboxReader) subscribeAlone(ctx context.Context) error {
-	began, replicaSeen := time.Now(), time.Now()
+	began, seen := time.Now(), standby{longest: r.longestHold()}
 	for ticks := 0; ; ticks++ {
-		err := r.trySubscribeAlone(ctx)
-		if !errors.Is(err, errTaken) && !errors.Is(err, errMayBeTaken) {
+		err := r.trySubscribeAlone(ctx, &seen)
+		switch {
+		case !errors.Is(err, errTaken):
 			return err
-		}
-		if !r.isAlone && time.Since(began) > sweepTicks*r.times.tick { // a sweep mustn't wait for a consumer that stays
+		case !r.isAlone && time.Since(began) > sweepTicks*r.times.tick: // a sweep mustn't wait for a consumer that stays
 			r.barrier.sweeps, r.barrier.toFetch = 0, 0
 			return errResubscribe
-		}
-		if r.isAlone && !r.isKept && errors.Is(err, errTaken) {
-			if r.isAutoDelete(ctx) {
-				return errAutoDelete
-			}
-			r.isKept = r.alive()
+		case r.isAlone && r.mustStay(ctx):
+			r.log.WarnContext(ctx, "the inbox is joining another consumer", "reason", errAutoDelete)
+			return r.subscribe(ctx)
+		case ticks == 0:
+			r.log.InfoContext(ctx, "the inbox is on standby, because its queue may have another consumer")
 		}
 		if ticks%ticksPerLook == 0 {
-			if isReading, err := r.isReplicaReading(ctx); isReading || err != nil {
-				replicaSeen = time.Now()
+			if isReading, err := r.isReplicaReading(ctx, seen.Reader); isReading || err != nil {
+				seen.since = time.Now()
 			}
-			var trouble error
-			if time.Since(replicaSeen) > r.times.foreign {
-				trouble = errForeign
-			}
-			r.report(inboxes.Standby, trouble)
-		}
-		if ticks == 0 {
-			r.log.InfoContext(ctx, "the inbox is on standby, because its queue has another consumer")
+			r.report(inboxes.Standby, seen.trouble(r.times.foreign))
 		}
 		if !clock.Sleep(ctx, r.times.tick) {
 			return ctx.Err()
@@ -74,74 +66,73 @@ func (r *inboxReader) subscribeAlone(ctx context.Context) error {
 	}
 }
 
-func (r *inboxReader) trySubscribeAlone(ctx context.Context) error {
-	queue, err := r.inspect(ctx)
+func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) error {
+	queue, err := r.inspect(ctx, r.queue)
 	if err != nil {
 		return err
 	}
-	// A quorum queue also answers with zeros if its leader is slow, so those don't prove that a replica has gone.
-	if queue.Messages == 0 {
-		if isReading, err := r.isReplicaReading(ctx); isReading || err != nil {
-			return errors.Join(err, errMayBeTaken)
+	counted, err := r.readCounted(ctx)
+	if err != nil {
+		return err
+	}
+	if seen.note(queue, counted); !seen.isFree() {
+		return errTaken
+	}
+	if queue.Messages == 0 || queue.Consumers > 0 {
+		if isReading, err := r.isReplicaReading(ctx, counted.Reader); isReading || err != nil {
+			return errors.Join(err, errTaken)
 		}
 	}
 	// If a message in the line crashes the process, that mustn't use up the deliveries of those in RabbitMQ.
 	r.advanceLineAfresh(ctx)
-	return r.rehearse(ctx, r.marker("lock"), func(in store.Store) error {
+	err = r.rehearse(ctx, r.marker("lock"), func(in store.Store) error {
 		if err := r.checkBarrier(ctx, in); err != nil {
 			return err
 		}
 		ctx, cancel := withTimeout(ctx, lockedFor)
 		defer cancel()
-		if _, err := r.inspect(ctx); err != nil {
+		switch again, err := r.inspect(ctx, r.queue); {
+		case err != nil:
 			return err
+		case again.Consumers != queue.Consumers || mayBeSilent(again) != mayBeSilent(queue):
+			return errTaken
 		}
+		r.counted = seen.with(r.id) // even a request that fails can have subscribed
 		return r.subscribe(ctx)
 	})
+	return cmp.Or(err, r.writeCounted(ctx))
 }
 
-// inspect returns errTaken if the queue has a consumer.
-func (r *inboxReader) inspect(ctx context.Context) (queue amqp.Queue, err error) {
-	err = r.callAside(ctx, "count the consumers of queue "+r.queue, func(channel *amqp.Channel) (err error) {
-		queue, err = channel.QueueDeclarePassive(r.queue, durable, autoDelete, exclusive, noWait, nil)
-		return err
-	})
-	if queue.Consumers > 0 {
-		return queue, errTaken
-	}
-	return queue, err
-}
-
-// isAutoDelete returns false if it can't tell, as without the permission to configure the queue.
-//
-// AMQP has no request that describes a queue, but RabbitMQ refuses a declaration by naming the first property that differs.
-// The argument is invalid so that the request can't create the queue, should that have just gone.
-func (r *inboxReader) isAutoDelete(ctx context.Context) bool {
-	for _, isDurable := range []bool{true, false} {
-		err := r.callAside(ctx, "ask about queue "+r.queue, func(channel *amqp.Channel) error {
-			_, err := channel.QueueDeclare(r.queue, isDurable, autoDelete, exclusive, noWait, amqp.Table{"x-expires": int32(-1)})
-			return err
+// mustStay reports whether RabbitMQ deletes the queue, with its messages, as soon as it doesn't have a consumer. It returns
+// false if it can't tell. Asking makes RabbitMQ log an error, so the Inbox only does that when the answer matters.
+func (r *inboxRun) mustStay(ctx context.Context) bool {
+	if !r.isKept && !r.isAutoDelete {
+		r.ask(ctx, func(s *session) {
+			r.isAutoDelete = s.describe(ctx, r.queue, "auto_delete")["auto_delete"] == true
+			r.isKept = !r.isAutoDelete && s.alive()
 		})
-		if code(err) != amqp.PreconditionFailed {
-			return false
-		}
-		if !strings.Contains(err.Error(), "inequivalent arg 'durable'") {
-			return strings.Contains(err.Error(), "inequivalent arg 'auto_delete'")
-		}
 	}
-	return false
+	return r.isAutoDelete
 }
 
-// isReplicaReading goes by the heartbeats, so it stays true for a while after a kill.
-func (r *inboxRun) isReplicaReading(ctx context.Context) (bool, error) {
-	now, err := r.store.Now(ctx)
-	if err != nil {
-		return false, err
+// ask opens another connection, because on that of a subscription, an answer can be stuck behind unread messages.
+func (r *inboxRun) ask(ctx context.Context, requests func(*session)) {
+	if s, err := r.dialer.dial(ctx, "inbox"); err == nil {
+		defer s.close()
+		requests(s)
 	}
-	processes, err := r.store.Processes(ctx)
-	return slices.ContainsFunc(processes, func(p store.Process) bool {
-		q := p.Queue
-		return p.ID != r.id && q != nil && q.Inbox != nil && q.Inbox.Queue == r.queue && q.Inbox.Activity == inboxes.Reading &&
-			r.records().Same(q.Service, r.service()) && now.Sub(p.SeenAt) <= heartbeat.Alive
+}
+
+// mayBeSilent reports whether the figures prove nothing, because a quorum queue answers with zeros while it lacks a leader.
+func mayBeSilent(queue amqp.Queue) bool { return queue.Messages == 0 && queue.Consumers == 0 }
+
+// isReplicaReading goes by the heartbeats, so it stays true for a while after a kill. The process with the id subscriber
+// also counts while it is failing, because it keeps its messages.
+func (r *inboxRun) isReplicaReading(ctx context.Context, subscriber string) (bool, error) {
+	running, err := heartbeat.Running(ctx, r.store)
+	return slices.ContainsFunc(running, func(p store.Process) bool {
+		inbox := p.Queue.Inbox
+		return p.ID != r.id && inbox != nil && inbox.Queue == r.queue && (inbox.Activity == inboxes.Reading || p.ID == subscriber) &&
+			r.records().Same(p.Queue.Service, r.service())
 	}), err
 }

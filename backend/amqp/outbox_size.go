@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"strconv"
 	"time"
-
-	amqp "github.com/rabbitmq/amqp091-go"
 )
 
 // trustLimitFor is how long larger bodies fail without being sent. Then one of them tests whether the limit was raised.
@@ -97,11 +95,7 @@ func (s *sender) isEmpty(ctx context.Context, queue string) (isEmpty bool) {
 	ctx, cancel := withTimeout(ctx, pingTimeout)
 	defer cancel()
 	_ = s.publishers.use(ctx, func(p *publisher) {
-		var found amqp.Queue
-		err := p.callAside(ctx, "count the messages of queue "+queue, func(channel *amqp.Channel) (err error) {
-			found, err = channel.QueueDeclarePassive(queue, durable, autoDelete, exclusive, noWait, nil)
-			return err
-		})
+		found, err := p.inspect(ctx, queue)
 		isEmpty = err == nil && found.Messages == 0
 	})
 	return isEmpty

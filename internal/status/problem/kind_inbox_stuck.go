@@ -79,3 +79,14 @@ func failingInboxes(s *read.State) (found []Finding) {
 	}
 	return found
 }
+
+// inboxHints says why Inboxes can't keep the order. That isn't a problem, because the ordered receiver may get other events.
+func inboxHints(s *read.State) (hints []string) {
+	for _, inbox := range s.Inboxes {
+		hint := "inbox of queue " + inbox.Queue + ": " + inbox.Error
+		if inbox.Activity == inboxes.Reading && inbox.Error != "" && !slices.Contains(hints, hint) {
+			hints = append(hints, hint)
+		}
+	}
+	return hints
+}

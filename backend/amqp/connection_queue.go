@@ -1,0 +1,54 @@
+package amqp
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+)
+
+// inspect returns the state of the queue, or an error if it does not exist. From RabbitMQ 4.2.6
+// on, it needs a permission on the queue.
+func (s *session) inspect(ctx context.Context, queue string) (state amqp.Queue, err error) {
+	err = s.callAside(ctx, "inspect queue "+queue, func(channel *amqp.Channel) (err error) {
+		state, err = channel.QueueDeclarePassive(queue, durable, autoDelete, exclusive, noWait, nil)
+		return err
+	})
+	if code(err) == amqp.AccessRefused {
+		err = fmt.Errorf("%w: let the user configure or read the queue (rabbitmqctl set_permissions); "+
+			"RabbitMQ 4.2.6 and 4.3.0 accept only configure", err)
+	}
+	return state, err
+}
+
+var inequivalent = regexp.MustCompile(`inequivalent arg '([^']+)' .* but current is (?:the value )?'(.*?)'(?: of type '(\w+)')?"?$`)
+
+// describe returns the properties with which a queue was declared, at least as far as the wanted one. It doesn't show
+// policies, and finds nothing without the permission to configure the queue.
+//
+// AMQP has no request for that, but RabbitMQ refuses a declaration by naming the first property that differs, and its value.
+// So each try repeats what the earlier ones have revealed. One argument is invalid, so that the request can't create the
+// queue, should that have just gone.
+func (s *session) describe(ctx context.Context, name, wanted string) amqp.Table {
+	const mostTries = 12
+	found := amqp.Table{"x-quorum-initial-group-size": int32(-1)}
+	for n := 0; n < mostTries && found[wanted] == nil; n++ {
+		err := s.callAside(ctx, "ask about queue "+name, func(channel *amqp.Channel) error {
+			_, err := channel.QueueDeclare(name, found["durable"] != false, found["auto_delete"] == true, exclusive, noWait, found)
+			return err
+		})
+		differs := inequivalent.FindStringSubmatch(fmt.Sprint(err))
+		if differs == nil || found[differs[1]] != nil {
+			break
+		}
+		property, value, kind := differs[1], differs[2], differs[3]
+		if number, err := strconv.ParseInt(value, 10, 64); err == nil && kind != "longstr" {
+			found[property] = number
+		} else if found[property] = value; kind != "longstr" && (value == "true" || value == "false") {
+			found[property] = value == "true"
+		}
+	}
+	return found
+}
