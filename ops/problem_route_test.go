@@ -169,3 +169,29 @@ func TestRoutesThatAreNotDead(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusNamesTheMessageThatHoldsItsRoute(t *testing.T) {
+	t.Parallel()
+	for name, each := range map[string]func(b *routeBundle){
+		"beside healthy routes": func(b *routeBundle) { b.publish("good", 10, succeeded) },
+		"alone":                 func(*routeBundle) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				key := stored.RabbitMQOutbox
+				b := &routeBundle{storeBundle{T: t, Store: stores.SQLite(t).Open(outboxRegistry(key))}, key}
+				b.record("default:mails", 1)
+				for range 12 {
+					b.end(key, store.Ack{Status: waybill.Pending, Wait: 59 * time.Second, Error: stored.QueueRefused + stored.NeedsRoom + "101 bytes"})
+					each(b)
+					time.Sleep(time.Minute)
+				}
+				b.must(b.Heartbeat(b.Context(), store.Process{ID: "host:1:aa", Kind: "worker", Receivers: []string{key}}))
+				report, err := ops.Status(b.Context(), b.Store, nil)
+				b.must(err)
+				contains(t, fmt.Sprint(report.Problems), "cancel delivery 1")
+				lacks(t, fmt.Sprint(report.Problems), "retry --now")
+			})
+		})
+	}
+}

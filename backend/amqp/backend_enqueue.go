@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/base/stored"
 )
 
 const (
@@ -58,7 +59,7 @@ func (p *publisher) enqueue(
 }
 
 var (
-	errRefused = errors.New("RabbitMQ refused the message: the queue is full or not available")
+	errRefused = errors.New(stored.QueueRefused)
 	errNoQueue = errors.New("RabbitMQ returned the message: the queue does not exist")
 )
 

@@ -25,7 +25,7 @@ func (s *session) inspect(ctx context.Context, queue string) (state amqp.Queue, 
 
 var inequivalent = regexp.MustCompile(`inequivalent arg '([^']+)' .* but current is (?:the value )?'(.*?)'(?: of type '(\w+)')?"?$`)
 
-// describe returns the properties with which a queue was declared, at least as far as the wanted one. It doesn't show
+// describe returns the properties with which a queue was declared, at least as far as the wanted one, if any. It doesn't show
 // policies, and finds nothing without the permission to configure the queue.
 //
 // AMQP has no request for that, but RabbitMQ refuses a declaration by naming the first property that differs, and its value.

@@ -37,8 +37,9 @@ const (
 
 // line is the unfinished messages of a route that has failed.
 type line struct {
-	ids       []int64 // of the deliveries, in ascending order, and never empty
-	addresses map[int64]address
+	ids         []int64 // of the deliveries, in ascending order, and never empty
+	addresses   map[int64]address
+	isDescribed bool // see askForLimit
 	progress
 	trials
 }
@@ -74,7 +75,8 @@ func (l *line) reason() string {
 	if l.err == nil {
 		return text
 	}
-	return stored.CleanText(text + ": " + l.err.Error())
+	cause, _, _ := strings.Cut(l.err.Error(), stored.NeedsRoom) // the status finds the first message by that
+	return stored.CleanText(text + ": " + cause)
 }
 
 // lines has the line of each route that has one.

@@ -366,6 +366,44 @@ func TestOutboxGoesPastAMessageThatIsTooLargeForItsQueue(t *testing.T) {
 	})
 }
 
+func TestOutboxGoesPastAMessageThatIsTooLargeForABusyQueue(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
+	_, err := s.channel.QueueDeclare("mails", true, false, false, false, amqp091.Table{
+		"x-max-length": 50, "x-max-length-bytes": 100, "x-overflow": "reject-publish", "x-message-ttl": 3_600_000,
+		"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "7", "x-single-active-consumer": true,
+	})
+	wantNoError(t, err)
+	s.neverGiveUp()
+	s.run(s.Outbox)
+	s.mail("it stays in the queue")
+	s.awaitTried(1)
+	s.mail(strings.Repeat("x", 101))
+	s.awaitTried(2)
+	s.publishNumbers("", "mails", false, 0, 5)
+	poll.Until(s, "the small messages are published", func() bool { return s.db.Count("history WHERE outcome = 'succeeded'") == 6 })
+}
+
+// A quorum queue accepts a message of any size until it is over its limit, so there a rejection always means that it is full.
+func TestOutboxKeepsALargeMessagesPlaceInAQuorumQueue(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
+	_, err := s.channel.QueueDeclare("mails", true, false, false, false, amqp091.Table{
+		"x-queue-type": "quorum", "x-max-length-bytes": 100, "x-overflow": "reject-publish",
+	})
+	wantNoError(t, err)
+	s.neverGiveUp()
+	s.run(s.Outbox)
+	for n := 1; s.db.Count("delivery WHERE last_error <> ''") == 0; n++ {
+		s.mail(strings.Repeat("x", 101))
+		s.awaitTried(n)
+	}
+	poll.Until(s, "several attempts", func() bool { return s.db.Count("history WHERE outcome = 'retry'") >= 3 })
+	if n := s.db.Count("history WHERE error LIKE '%max-length-bytes%'"); n > 0 {
+		t.Errorf("%d attempts blame the message's size", n)
+	}
+}
+
 // The last message would fit at any time.
 func TestOutboxKeepsTheOrderOfAFullQueue(t *testing.T) {
 	t.Parallel()
@@ -378,6 +416,9 @@ func TestOutboxKeepsTheOrderOfAFullQueue(t *testing.T) {
 			s.mail(body)
 			s.awaitTried(i + 1)
 		}
+		poll.Until(s, "the status can tell which one holds up the other", func() bool {
+			return s.db.Count("delivery WHERE last_error LIKE '%room for%'") == 1 && s.db.Count("delivery WHERE last_error LIKE '%is full%'") == 2
+		})
 		var err error
 		s.consumed, err = s.channel.Consume("mails", "", true, true, false, false, nil)
 		wantNoError(s, err)

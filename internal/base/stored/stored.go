@@ -8,6 +8,7 @@
 //	delivery.available_at   between the years 5000 and 7283        the row is held, and this is its Key
 //	delivery.last_error     StoppedError                           a worker's stop has interrupted its last run
 //	delivery.last_error     begins with aside.ErrWaiting's text    it waits for a release that can run it
+//	delivery.last_error     contains NeedsRoom                     later messages of its route are waiting for it
 //	delivery.receiver       begins with PlaceholderPrefix          the row is a placeholder for a subscriber
 //	delivery.receiver       another name with "waybill."           the receiver of an outbox
 //	delivery.receiver       ends with "@" and a service            see OfService
@@ -39,6 +40,12 @@ import (
 	"fmt"
 	"strings"
 	"time"
+)
+
+// These are parts of the error of a message that a RabbitMQ queue has rejected.
+const (
+	QueueRefused = "RabbitMQ refused the message: the queue is full or not available"
+	NeedsRoom    = ": check that it has room for "
 )
 
 // These values mark an event for a prune.

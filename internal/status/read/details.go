@@ -35,7 +35,8 @@ type Details struct {
 	// Newest are the attempts of the last hour, newest first and at most 100.
 	Newest []store.Attempt
 
-	DeadRoute *DeadRoute // of an Outbox
+	DeadRoute *DeadRoute       // of an Outbox
+	NeedsRoom []store.Delivery // at most one message that its queue rejects, and that later ones are waiting for
 
 	// QueuedRows have been due for GraceTime. While a backlog has runs, they are only read after PersistentAfter.
 	QueuedRows []store.Delivery
@@ -60,7 +61,7 @@ func (s *State) readDetails(ctx context.Context, st store.Store) error {
 		s.warnOfStops(r)
 		for _, step := range []func(context.Context, store.Store, *Receiver) error{
 			s.readDeferrals, s.readFailingSince, s.readEndpoints, s.readNewest, s.readProgress, s.readOverdueKeys,
-			s.readDeadRoute,
+			s.readDeadRoute, s.readNeedsRoom,
 		} {
 			if err := step(ctx, st, r); err != nil {
 				return err
