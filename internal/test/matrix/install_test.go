@@ -26,6 +26,7 @@ const (
 	oldestRedis    = "redis-server=6.2"
 	newestRedis    = "redis-server"
 	valkey         = "valkey-server"
+	oldestRabbitMQ = "rabbitmq-server=3.10"
 	rabbitMQ       = "rabbitmq-server=4"
 )
 

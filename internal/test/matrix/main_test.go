@@ -30,10 +30,11 @@ func TestMain(m *testing.M) {
 	logging.Disable()
 	status := m.Run()
 	suites.print("suite\tserver\ttime\tresult")
+	takeovers.print("inbox\tfault\tgap\tresult")
 	failovers.print("failover\tprogram\tservers\tgap\tcaught up\tevents\tlost\trepeats\tresult")
 	if len(failovers.rows) > 0 {
 		fmt.Print(legend)
-	} else if len(suites.rows) == 0 && status == 0 {
+	} else if len(suites.rows)+len(takeovers.rows) == 0 && status == 0 {
 		fmt.Fprintln(os.Stderr, "no part has this name: CONTRIBUTING.md lists the values of RUN")
 		status = 1
 	}
@@ -46,7 +47,7 @@ gap:       from then until a new event was delivered
 caught up: the longest wait of any event, counted from then
 `
 
-var suites, failovers table
+var suites, failovers, takeovers table
 
 // table is a part of the summary.
 type table struct {
