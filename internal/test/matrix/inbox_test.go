@@ -164,24 +164,29 @@ func (b *books) healthyNode() string {
 	return b.nodes[0].URL
 }
 
-// publish waits for the confirms of more payments.
+// publish waits for the confirms of more payments. It repeats the first one until the queue has a leader, because RabbitMQ
+// could otherwise reject that and take the later ones.
 func (b *books) publish(n int) {
 	conn, channel := dial(b.T, b.healthyNode())
 	defer conn.Close()
 	must(b.T, channel.Confirm(false))
-	var confirms []*amqp091.DeferredConfirmation
-	for range n {
-		b.published++
-		body := fmt.Appendf(nil, `{"id": %d, "account": "a%d", "cents": 995}`, b.published, b.published%accounts)
-		confirm, err := channel.PublishWithDeferredConfirm("", "payments", false, false, amqp091.Publishing{MessageId: fmt.Sprint(b.published), Body: body})
+	send := func(id int) *amqp091.DeferredConfirmation {
+		body := fmt.Appendf(nil, `{"id": %d, "account": "a%d", "cents": 995}`, id, id%accounts)
+		confirm, err := channel.PublishWithDeferredConfirm("", "payments", false, false, amqp091.Publishing{MessageId: fmt.Sprint(id), Body: body})
 		must(b.T, err)
-		confirms = append(confirms, confirm)
+		return confirm
+	}
+	poll.Until(b, "RabbitMQ takes a payment", func() bool { return send(b.published + 1).Wait() })
+	var confirms []*amqp091.DeferredConfirmation
+	for id := b.published + 2; id <= b.published+n; id++ {
+		confirms = append(confirms, send(id))
 	}
 	for _, confirm := range confirms {
 		if !confirm.Wait() {
 			b.Fatal("RabbitMQ didn't confirm a payment")
 		}
 	}
+	b.published += n
 }
 
 func (b *books) isTrue(condition string) (met bool) {
