@@ -167,16 +167,23 @@ func (b *books) healthyNode() string {
 // publish waits for the confirms of more payments. It repeats the first one until the queue has a leader, because RabbitMQ
 // could otherwise reject that and take the later ones.
 func (b *books) publish(n int) {
-	conn, channel := dial(b.T, b.healthyNode())
-	defer conn.Close()
-	must(b.T, channel.Confirm(false))
+	var conn *amqp091.Connection
+	var channel *amqp091.Channel
 	send := func(id int) *amqp091.DeferredConfirmation {
 		body := fmt.Appendf(nil, `{"id": %d, "account": "a%d", "cents": 995}`, id, id%accounts)
 		confirm, err := channel.PublishWithDeferredConfirm("", "payments", false, false, amqp091.Publishing{MessageId: fmt.Sprint(id), Body: body})
 		must(b.T, err)
 		return confirm
 	}
-	poll.Until(b, "RabbitMQ takes a payment", func() bool { return send(b.published + 1).Wait() })
+	poll.Until(b, "RabbitMQ takes a payment", func() bool {
+		if conn != nil { // on RabbitMQ 3.10, a channel that has found no leader keeps rejecting
+			_ = conn.Close()
+		}
+		conn, channel = dial(b.T, b.healthyNode())
+		must(b.T, channel.Confirm(false))
+		return send(b.published + 1).Wait()
+	})
+	defer conn.Close()
 	var confirms []*amqp091.DeferredConfirmation
 	for id := b.published + 2; id <= b.published+n; id++ {
 		confirms = append(confirms, send(id))
