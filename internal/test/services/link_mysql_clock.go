@@ -15,13 +15,11 @@ func withSimulatedClock(packet []byte) []byte {
 	return bytes.ReplaceAll(packet, []byte(serverClock), now)
 }
 
-// withoutTimeouts makes a SET of the timeouts for idle sessions and row locks change a variable of that name instead. They
+// withoutTimeouts makes the store's SET of the timeouts for idle sessions and row locks change variables instead. They
 // count on the wall clock, so on a busy machine the server would end a wait that is short in simulated time.
 func withoutTimeouts(packet []byte) []byte {
-	for _, name := range []string{"wait_timeout", "innodb_lock_wait_timeout"} {
-		packet = bytes.ReplaceAll(packet, []byte(" "+name+" = "), []byte(" @"+name+"= ")) // the same length
-	}
-	return packet
+	packet = bytes.ReplaceAll(packet, []byte(" wait_timeout = "), []byte(" @wait_timeout= ")) // the same length
+	return bytes.ReplaceAll(packet, []byte(", innodb_lock_wait_timeout = "), []byte(", @innodb_lock_wait_timeout= "))
 }
 
 type statementID [4]byte
