@@ -32,8 +32,7 @@ func (o *operations) acquire(ctx context.Context) (conn *pgxpool.Conn, on *opera
 // acquireForTx is acquire for a transaction with several calls.
 func (o *operations) acquireForTx(ctx context.Context) (*pgxpool.Conn, error) {
 	if depth := txchain.Depth(ctx); depth > 0 {
-		conn, _, err := spare.AcquireSecond(ctx, o.pool, depth)
-		return conn, err
+		return spare.AcquireSecond(ctx, o.pool, depth)
 	}
 	if o.needsPool {
 		return o.pool.Acquire(ctx)

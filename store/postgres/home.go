@@ -102,14 +102,21 @@ func (p pgxPool) LocateIn(ctx context.Context, tx waybill.Tx) (port.Place, error
 	if err != nil {
 		return port.Place{}, err
 	}
-	if _, isOtherDriver := session.(sqlSession); isOtherDriver { // it can be of another engine
-		return join.SQLPool{}.LocateIn(ctx, tx)
-	}
 	if checked, isChecked := session.(checkedSession); isChecked { // the question only reads
 		session = checked.session
 	}
 	var found []port.Place
-	if err := session.send(ctx, []statement{query(&found, join.ScanPostgresPlace, join.PostgresPlaceSQL)}); err != nil {
+	question := []statement{query(&found, join.ScanPostgresPlace, join.PostgresPlaceSQL)}
+	isAsked := true
+	if ofSQL, isSQL := session.(stdlibSession); isSQL {
+		isAsked, err = ofSQL.sendToPgx(ctx, question)
+	} else {
+		err = session.send(ctx, question)
+	}
+	if !isAsked { // another driver can be of any engine
+		return join.SQLPool{}.LocateIn(ctx, tx)
+	}
+	if err != nil {
 		return port.Place{}, err
 	}
 	if pool, _ := poolOf(tx); pool == p.pool {

@@ -40,10 +40,8 @@ func (p Place) HasNameOf(other Place) bool {
 // The store's search_path may be longer, because further schemas at its end don't hide any table.
 func (p Place) Difference(store Place) string {
 	switch {
-	case p.Server != store.Server:
+	case !p.HasNameOf(store) || p.Server != store.Server:
 		return "are connected to different servers"
-	case !p.HasNameOf(store):
-		return "have the default databases " + store.Database + " and " + p.Database
 	case !strings.HasPrefix(store.SearchPath, p.SearchPath):
 		return "have the search_paths {" + strings.TrimSuffix(store.SearchPath, ",") + "} and {" +
 			strings.TrimSuffix(p.SearchPath, ",") + "}"
@@ -62,11 +60,14 @@ func (p Place) Difference(store Place) string {
 
 // DifferenceInSession is Difference that also compares the Session.
 func (p Place) DifferenceInSession(store Place) string {
-	difference := p.Difference(store)
-	for i := 0; difference == "" && i < min(len(p.Session), len(store.Session)); i++ {
+	var own, stores []string
+	for i := range min(len(p.Session), len(store.Session)) {
 		if p.Session[i] != store.Session[i] {
-			difference = "have " + store.Session[i] + " and " + p.Session[i]
+			own, stores = append(own, p.Session[i]), append(stores, store.Session[i])
 		}
 	}
-	return difference
+	if difference := p.Difference(store); difference != "" || own == nil {
+		return difference
+	}
+	return "differ, because the store has " + strings.Join(stores, " and ") + ", but the pool has " + strings.Join(own, " and ")
 }

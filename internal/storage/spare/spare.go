@@ -99,27 +99,10 @@ func AcquireForSlowSearch(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Con
 	return conn, err
 }
 
-// AcquireSecond is Acquire for a program that is already holding a connection, with the result of txchain.Depth.
-func AcquireSecond(ctx context.Context, pool *pgxpool.Pool, depth int) (conn *pgxpool.Conn, isSpare bool, err error) {
-	return acquire(ctx, key{pool, forSlowSearches + purpose(depth)})
-}
-
-// SecondPool is AcquireSecond for a caller that wants a pool, which releases its connections by itself. Call leave once
-// that has handed one out. The wait for either pool ends, because the last program to fill the application's gets the spare.
-func SecondPool(ctx context.Context, pool *pgxpool.Pool, depth int) (_ *pgxpool.Pool, leave func()) {
-	if depth == 0 || !IsFull(pool) || extraconn.Check(pool) != nil {
-		return pool, func() {}
-	}
-	conn, isSpare, err := AcquireSecond(ctx, pool, depth)
-	if err == nil { // otherwise the caller gets that error from the pool
-		defer conn.Release()
-	}
-	if isSpare {
-		if s, err := join(key{pool, forSlowSearches + purpose(depth)}); err == nil {
-			return s.pool, s.leave
-		}
-	}
-	return pool, func() {}
+// AcquireSecond is Acquire for a program that is already holding depth connections, as txchain.Depth counts them.
+func AcquireSecond(ctx context.Context, pool *pgxpool.Pool, depth int) (*pgxpool.Conn, error) {
+	conn, _, err := acquire(ctx, key{pool, forSlowSearches + purpose(depth)})
+	return conn, err
 }
 
 func acquire(ctx context.Context, k key) (conn *pgxpool.Conn, isSpare bool, err error) {

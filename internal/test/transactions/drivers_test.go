@@ -3,6 +3,7 @@ package transactions_test
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"strings"
@@ -263,5 +264,33 @@ func TestATracerSeesNoErrorOfAFireThatSucceeds(t *testing.T) {
 		if err := errors.Join(traced.all...); err != nil || len(traced.all) == 0 || s.database.Count("event") != 1 {
 			t.Errorf("%d events, and %d queries with the errors %v", s.database.Count("event"), len(traced.all), err)
 		}
+	})
+}
+
+// cloudConnector returns the connections of pgx, but has a driver of its own.
+type cloudConnector struct{ driver.Connector }
+
+func (cloudConnector) Driver() driver.Driver { return struct{ driver.Driver }{} }
+
+func TestFireRunsBesideGoroutinesIfADriverOnlyConnectsForPgx(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newShop(t, "stdlib")
+		pool := sql.OpenDB(cloudConnector{stdlib.GetConnector(*services.PoolConfig(t, s.database.URL()).ConnConfig)})
+		defer pool.Close()
+		tx, err := pool.Begin()
+		s.must(err)
+		defer tx.Rollback()
+		open, err := tx.Query(`SELECT generate_series(1, 3)`)
+		s.must(err)
+		s.wantError("close the rows", errOf(s.store.Fire(t.Context(), waybill.FromSQL(tx), placed{})))
+		s.must(open.Close())
+		for range 10 {
+			s.must(inFour(func(int) error {
+				_, err := tx.Exec(`INSERT INTO orders VALUES (1)`)
+				return errors.Join(err, errOf(s.store.Fire(t.Context(), waybill.FromSQL(tx), placed{})))
+			}))
+		}
+		s.must(tx.Commit())
 	})
 }

@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -52,6 +55,14 @@ func TestRefundsLeaveTheTransactionsThatFillThePool(t *testing.T) {
 			},
 			"InTx":  func(ctx context.Context) error { return s.inTx(ctx, s.fireAll) },
 			"twice": func(ctx context.Context) error { return s.inTx(ctx, leaving(order)) },
+			"WithTx again": func(ctx context.Context) error {
+				return s.inTx(ctx, func(ctx context.Context) error { return order(waybill.WithTx(ctx, waybill.TxFrom(ctx))) })
+			},
+			"SendBatch": func(ctx context.Context) error {
+				batch := new(pgx.Batch)
+				batch.Queue(`INSERT INTO orders VALUES (1)`)
+				return s.pgx.SendBatch(ctx, batch).Close()
+			},
 			"Begin": func(ctx context.Context) error {
 				tx, err := s.pgx.Begin(ctx)
 				if err != nil {
@@ -71,26 +82,39 @@ func TestRefundsLeaveTheTransactionsThatFillThePool(t *testing.T) {
 	})
 }
 
-func TestASQLPoolThatItsCallersHoldIsAnErrorInsteadOfADeadlock(t *testing.T) {
+func TestWorkLeavesATransactionForWhichTheWholePoolIsWaiting(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		s := newShop(t, "stdlib")
-		s.pool.SetMaxOpenConns(4)
-		order := leaving(func(ctx context.Context) error { return s.exec(ctx, `INSERT INTO orders VALUES (1)`) })
-		for requests, wantRefused := range map[int]int{3: 0, 4: 1} {
-			before, refused := s.orders(), 0
-			for _, err := range s.burst(requests, s.inTx, order) {
-				if err != errRefused {
-					refused++
-					s.wantError("a second pool", err)
-				}
-			}
-			if saved := s.orders() - before; refused != wantRefused || saved != requests-refused {
-				t.Errorf("of %d requests, %d are refused and %d saved", requests, refused, saved)
+		s := newShop(t, "pgx")
+		s.database.Exec(`CREATE TABLE stock AS SELECT 0 AS n`)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var requests sync.WaitGroup
+		request := func() {
+			if err := s.inTx(ctx, func(ctx context.Context) error {
+				err := s.exec(ctx, `UPDATE stock SET n = n + 1`)
+				return errors.Join(err, s.exec(waybill.WithTx(ctx, nil), `INSERT INTO orders VALUES (1)`))
+			}); err != nil {
+				t.Error(err)
 			}
 		}
-		for _, err := range s.burst(20, s.inTx, leaving(s.fireNow)) { // the store has its own pool
-			s.wantError(errRefused.Error(), err)
+		// The first request wins a connection that the pool gets back, while others are queueing behind it.
+		var readers []*pgxpool.Conn
+		for range s.database.Pool.Config().MaxConns - 1 {
+			conn, err := s.database.Pool.Acquire(ctx)
+			s.must(err)
+			readers = append(readers, conn)
+		}
+		for range 20 {
+			requests.Go(request)
+			time.Sleep(time.Millisecond)
+		}
+		for _, conn := range readers {
+			conn.Release()
+		}
+		requests.Wait()
+		if s.orders() != 20 || s.database.Pool.Stat().AcquiredConns() != 0 {
+			t.Errorf("%d of 20 writes are saved, and %d connections are in use", s.orders(), s.database.Pool.Stat().AcquiredConns())
 		}
 	})
 }
@@ -107,6 +131,12 @@ func TestAWriteThatLeavesATransactionOfSQLiteFailsAtOnce(t *testing.T) {
 			"Exec": func(s *shop) step {
 				return func(ctx context.Context) error { return s.exec(ctx, `INSERT INTO orders VALUES (1)`) }
 			},
+		}
+		calls["a prepared statement"] = func(s *shop) step {
+			statement, err := s.sql.PrepareContext(t.Context(), `INSERT INTO orders VALUES (1)`)
+			s.must(err)
+			t.Cleanup(func() { statement.Close() })
+			return func(ctx context.Context) error { return errOf(statement.ExecContext(ctx)) }
 		}
 		for name, prepare := range writes {
 			calls[name] = prepare
@@ -152,7 +182,7 @@ func TestADatabaseInMemoryHasNoSecondConnection(t *testing.T) {
 		st := sqlitetest.Memory(t, s.registry())
 		s.store, s.sql = st, sqltx.NewDB(st.DB())
 		s.wantError("after that transaction", s.sql.InTx(t.Context(), leaving(s.fireNow)))
-		s.wantError("after your transaction", s.sql.InTx(t.Context(), leaving(func(ctx context.Context) error {
+		s.wantError("after that transaction", s.sql.InTx(t.Context(), leaving(func(ctx context.Context) error {
 			return s.exec(ctx, `SELECT 1`)
 		})))
 	})

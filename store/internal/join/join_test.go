@@ -441,16 +441,28 @@ func (b *testBundle) expectReceiverFails(want string, run func(context.Context) 
 func TestARepositoryBehavesInAReceiverAsElsewhereOrIsRefused(t *testing.T) {
 	t.Parallel()
 	for parameter, want := range map[string]string{
-		"time_zone=%27%2B02%3A00%27": "time_zone=+02:00",
+		"time_zone=%27%2B02%3A00%27": "time_zone=(02:00:00 in January",
 		"sql_mode=ANSI_QUOTES":       "sql_mode=ANSI_QUOTES",
 		"parseTime=true":             "parseTime=true",
-		"loc=Etc%2FGMT-2":            "loc",
+		"loc=Europe%2FLondon":        "loc=(00:00:00 in January, 01:00:00 in July)",
 	} {
 		bubble.Run(t, want, func(t *testing.T) {
 			b := setupSQL(t, mysqlKind)
 			b.expectReceiverFails(want, wrapSQL(t, services.MySQLPool(t, b.database.URL(), parameter)).book)
 		})
 	}
+	bubble.Run(t, "another name for the same zone", func(t *testing.T) {
+		b := setupPgx(t)
+		config := services.PoolConfig(t, b.database.URL())
+		config.ConnConfig.RuntimeParams["TimeZone"] = "Atlantic/Reykjavik"
+		b.database.Exec(`DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET TimeZone = GMT', current_database()); END $$`)
+		b.database.Pool.Reset()
+		pool, err := pgxpool.NewWithConfig(t.Context(), config)
+		noError(t, err)
+		t.Cleanup(pool.Close)
+		b.deliverAfterARetry(func(ctx context.Context, _ waybill.Tx) error { return wrapPgx(t, pool).book(ctx) })
+		b.expectBookings(1)
+	})
 	for name, value := range map[string]string{"TimeZone": "Etc/GMT-2", "default_transaction_isolation": "serializable"} {
 		bubble.Run(t, name, func(t *testing.T) {
 			b := setupPgx(t)
@@ -459,7 +471,7 @@ func TestARepositoryBehavesInAReceiverAsElsewhereOrIsRefused(t *testing.T) {
 			pool, err := pgxpool.NewWithConfig(t.Context(), config)
 			noError(t, err)
 			t.Cleanup(pool.Close)
-			b.expectReceiverFails(name+"="+value, wrapPgx(t, pool).book)
+			b.expectReceiverFails("the pool has "+name, wrapPgx(t, pool).book)
 			expectError(t, "use one pool for both", b.inTx(t.Context(), wrapPgx(t, pool).book))
 		})
 	}
@@ -469,7 +481,7 @@ func TestAReceiversWriteNeverLeavesItsTransactionForAnotherDatabaseOfMySQL(t *te
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b, app := setupSQL(t, mysqlKind), setupSQL(t, mysqlKind)
-		b.expectReceiverFails("default databases", app.book)
+		b.expectReceiverFails("before each table", app.book)
 		app.expectBookings(0)
 	})
 }
