@@ -58,6 +58,7 @@ func (tx *secondTx) Rollback(ctx context.Context) error {
 // secondConn is for one call. Its result takes the connection over, and otherwise leave releases that.
 type secondConn struct {
 	*pgxpool.Conn
+	pool      *pgxpool.Pool
 	hasResult bool
 }
 
@@ -81,6 +82,9 @@ func (c *secondConn) QueryRow(ctx context.Context, sql string, args ...any) pgx.
 func (c *secondConn) SendBatch(ctx context.Context, batch *pgx.Batch) pgx.BatchResults {
 	results := c.Conn.SendBatch(ctx, batch)
 	c.hasResult = true
+	if tx := results.Tx(); tx != nil {
+		return batchWithTx{results, &secondTx{tx, c.Conn, c.pool}}
+	}
 	return secondBatch{results, c.Conn}
 }
 
@@ -109,6 +113,22 @@ func (r secondRows) Scan(into ...any) error {
 	}
 	return err
 }
+
+func (r secondRows) Values() ([]any, error) {
+	values, err := r.Rows.Values()
+	if err != nil {
+		r.Close()
+	}
+	return values, err
+}
+
+// batchWithTx leaves the connection to the transaction that the batch has begun.
+type batchWithTx struct {
+	pgx.BatchResults
+	tx pgx.Tx
+}
+
+func (b batchWithTx) Tx() pgx.Tx { return b.tx }
 
 type secondBatch struct {
 	pgx.BatchResults

@@ -12,7 +12,8 @@ import (
 // writers. But that transaction may only be reading, so its connection has to say whether it has the lock.
 
 var errLeft = errors.New("SQLite only has one writer, and the transaction that this call has left with " +
-	"waybill.WithTx(ctx, nil) is still open: make the call after that transaction has ended")
+	"waybill.WithTx(ctx, nil) is still open: make the call after that transaction has ended, " +
+	"or in a goroutine with context.Background()")
 
 // lockProbe is an argument that the connections of this package refuse with a lockAnswer.
 type lockProbe struct{}

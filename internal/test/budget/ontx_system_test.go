@@ -36,8 +36,8 @@ func TestRoundTripsOfAnOnTxRun(t *testing.T) {
 		{"pgx.Tx", "pgx.Tx", onPostgres(nil), 5},
 		{"*sql.Tx", "*sql.Tx", onPostgres(nil), 5},
 		{"own pool of pgx", "*sql.Tx", onPostgres(pgxConnector), 5},
+		{"wrapped pgx", "*sql.Tx", onPostgres(wrappedConnector), 6},
 		// The store can't send several statements together through these.
-		{"wrapped pgx", "*sql.Tx", onPostgres(wrappedConnector), 9},
 		{"lib/pq", "*sql.Tx", onPostgres(pqConnector), 10},
 		{"MySQL", "*sql.Tx", onMySQL, 11},
 	} {
@@ -138,13 +138,15 @@ func pqConnector(url string, w *wire) (driver.Connector, error) {
 	return connector, err
 }
 
-// wrapper hides the type of pgx's connections, as otelsql does.
+// wrapper hides the types of pgx's driver and connections, as otelsql does.
 type wrapper struct{ driver.Connector }
 
 func wrappedConnector(url string, w *wire) (driver.Connector, error) {
 	connector, err := pgxConnector(url, w)
 	return wrapper{connector}, err
 }
+
+func (w wrapper) Driver() driver.Driver { return struct{ driver.Driver }{w.Connector.Driver()} }
 
 func (w wrapper) Connect(ctx context.Context) (driver.Conn, error) {
 	conn, err := w.Connector.Connect(ctx)

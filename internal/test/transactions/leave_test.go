@@ -63,6 +63,13 @@ func TestRefundsLeaveTheTransactionsThatFillThePool(t *testing.T) {
 				batch.Queue(`INSERT INTO orders VALUES (1)`)
 				return s.pgx.SendBatch(ctx, batch).Close()
 			},
+			"a batch that begins": func(ctx context.Context) error {
+				batch := new(pgx.Batch)
+				batch.BeginTx(pgx.TxOptions{})
+				batch.Queue(`INSERT INTO orders VALUES (1)`)
+				results := s.pgx.SendBatch(ctx, batch)
+				return errors.Join(results.Close(), results.Tx().Commit(ctx))
+			},
 			"Begin": func(ctx context.Context) error {
 				tx, err := s.pgx.Begin(ctx)
 				if err != nil {
