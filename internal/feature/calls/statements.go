@@ -14,7 +14,7 @@ func IsFollower(table, row string) string {
 }
 
 type statements struct {
-	candidates, next, keyless, leaders, lastSplit, marked string
+	candidates, next, keyless, leaders, lastSplit string
 
 	// These change some of @rows, and return their ids.
 	mark, claim, tried, setKey          sqldb.Operation
@@ -78,8 +78,6 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 		next: `SELECT id FROM ` + pending + d.heldAfter + ` LIMIT 1`,
 
 		lastSplit: `SELECT leader_claimed_at, call_limit FROM ` + d.delivery + ` WHERE id = @id AND call_limit IS NOT NULL`,
-
-		marked: `SELECT id FROM ` + d.delivery + ` WHERE id = @id AND leader_id IS NOT NULL`,
 
 		leaders: `SELECT id, leader_id FROM ` + d.delivery + ` AS d WHERE ` + d.inRows + ` AND ` + IsFollower(d.delivery, `d`),
 
