@@ -1,6 +1,9 @@
 package amqp
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // SetAckAfter changes how long a message stays unacknowledged.
 func (b *Backend) SetAckAfter(d time.Duration) { b.ackAfter = d }
@@ -22,3 +25,9 @@ func (i *Inbox) SetLimits(wait, timeout time.Duration) { i.times.wait, i.times.t
 
 // SetLost changes how long RabbitMQ needs to give up on a silent node.
 func (i *Inbox) SetLost(d time.Duration) { i.times.lost = d }
+
+// HoldAfterLoss returns how long the Inbox's server keeps the messages of a lost node.
+func (i *Inbox) HoldAfterLoss(ctx context.Context) (hold time.Duration) {
+	(&inboxRun{Inbox: i}).ask(ctx, func(s *session) { hold = holdAfterLoss(s.conn.Properties) })
+	return hold
+}

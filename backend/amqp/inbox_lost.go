@@ -64,10 +64,8 @@ func (s *standby) isFree() bool {
 		return false
 	case s.queue.Consumers == 0:
 		return !mayBeSilent(s.queue) || s.Consumers == 0 || waited > s.longest
-	case s.untaken > untakenTicks:
-		return waited > s.Hold
-	default: // if nobody has seen the subscription end, it has probably gone with its process, and this is somebody else's
-		return s.Reader == "" && waited > s.longest
+	default: // only messages that stay in the queue tell a lost consumer from somebody else's
+		return s.untaken > untakenTicks && waited > s.Hold
 	}
 }
 
@@ -118,9 +116,15 @@ func (r *inboxRun) factOf(c counted) declared.Fact {
 	return declared.Fact{Kind: countedKind, Name: r.readerName(), Value: string(value)}
 }
 
+// writeCounted records at most what RabbitMQ counts now, because any surplus would let another consumer pass for ours.
 func (r *inboxReader) writeCounted(ctx context.Context) error {
 	if r.counted.Reader == "" {
 		return nil
+	}
+	if r.counted.Consumers > 1 {
+		var queue amqp.Queue
+		r.ask(ctx, func(s *session) { queue, _ = s.inspect(ctx, r.queue) })
+		r.counted.Consumers = min(r.counted.Consumers, max(queue.Consumers, 1))
 	}
 	return declared.TableOf(r.store).Set(ctx, r.factOf(r.counted))
 }

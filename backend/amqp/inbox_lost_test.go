@@ -31,10 +31,11 @@ func TestWhenAStandbyEnds(t *testing.T) {
 		"a killed replica":                  {abandoned, always(50, 0), 0},
 		"a killed node":                     {ended, always(50, 1), untakenTicks},
 		"a killed node of RabbitMQ 4.3":     {kept, always(50, 1), 61},
-		"a killed node and no messages":     {ended, always(0, 1), longest + 1},
+		"a killed node and no messages":     {ended, always(0, 1), never},
 		"a frozen node":                     {silent, always(50, 1), longest + 1},
 		"a replica that died with its node": {abandoned, always(50, 1), longest + 1},
 		"another one in its place":          {abandoned, always(0, 1), never},
+		"another one after a reconnect":     {silent, always(0, 1), never},
 		"another one with a backlog": {abandoned, func(second int) amqp.Queue {
 			return amqp.Queue{Messages: 1000 - second/2, Consumers: 1}
 		}, never},

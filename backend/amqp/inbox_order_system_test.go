@@ -118,6 +118,27 @@ func TestInboxWaitsForAnotherConsumerAfterItsOwnHasLeft(t *testing.T) {
 	})
 }
 
+func TestAReconnectDoesNotAddToTheRecordedConsumers(t *testing.T) {
+	b := sqliteBilling(t)
+	inbox, err := amqp.NewInbox(b.open(inOrder), through(b.proxy, b.url)+"?heartbeat=1", "orders", toOrder, b.options)
+	wantNoError(t, err)
+	inbox.SetTick(20 * time.Millisecond)
+	inbox.SetLost(0)
+	if inbox.HoldAfterLoss(t.Context()) > 0 {
+		t.Skip("this RabbitMQ makes the Inbox wait for another minute")
+	}
+	b.start(inbox.Run)
+	b.awaitLog(1, logReading)
+	b.proxy.Cut()
+	b.proxy.Restore()
+	b.awaitLog(2, logReading)
+	b.awaitCount(1, recordOf(1))
+}
+
+func recordOf(consumers int) string {
+	return fmt.Sprintf(`declaration WHERE kind = 'inbox_consumers' AND value LIKE '{"consumers":%d%%'`, consumers)
+}
+
 // A load balancer does this to the clients of a frozen node. RabbitMQ then still has messages for the lost consumer.
 func TestInboxWaitsForALostConnectionThatRabbitMQStillHas(t *testing.T) {
 	b := postgresBilling(t)

@@ -48,6 +48,11 @@ func postgresBilling(t *testing.T) *billing {
 	return newBilling(t, services.RabbitMQ(t), stores.Postgres(t, shared))
 }
 
+func sqliteBilling(t *testing.T) *billing {
+	t.Parallel()
+	return newBilling(t, services.RabbitMQ(t), stores.SQLite(t, shared))
+}
+
 func newBilling(t *testing.T, brokerURL string, db *stores.Database) *billing {
 	b := &billing{T: t, db: db, url: brokerURL, channel: (&testBundle{url: brokerURL}).connect(t)}
 	b.proxy = fault.NewProxy(t, hostOf(brokerURL))

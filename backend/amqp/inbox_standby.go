@@ -100,6 +100,10 @@ func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) erro
 		r.counted = seen.with(r.id) // even a request that fails can have subscribed
 		return r.subscribe(ctx)
 	})
+	if err == nil && queue.Consumers > 0 {
+		r.log.WarnContext(ctx, "the inbox has subscribed beside a consumer that it takes for a lost one of its own",
+			"consumers", queue.Consumers)
+	}
 	return cmp.Or(err, r.writeCounted(ctx))
 }
 
