@@ -10,6 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/store"
 )
 
 // A quorum queue counts the consumers of a lost node until that node is back. So the Inbox records how many of the queue's
@@ -51,7 +52,7 @@ func (s *standby) note(queue amqp.Queue, c counted) {
 	if c != s.counted || s.since.IsZero() {
 		s.counted, s.since, s.untaken = c, time.Now(), 0
 	}
-	if s.untaken++; queue.Messages < max(s.queue.Messages, 1) {
+	if s.untaken++; queue.Messages < max(s.queue.Messages, 1) || queue.Consumers != s.queue.Consumers {
 		s.untaken = 0
 	}
 	s.queue = queue
@@ -80,6 +81,15 @@ func (s *standby) trouble(patience time.Duration) error {
 	return nil
 }
 
+// before returns the record while a replica is subscribing. If the old one stayed, and a lost consumer went away just then,
+// the other replicas would take the new consumer for that one.
+func (s *standby) before(reader string) counted {
+	if s.queue.Consumers == 0 {
+		return counted{}
+	}
+	return counted{s.queue.Consumers, reader, s.longest}
+}
+
 // with returns the record once a replica has subscribed.
 func (s *standby) with(reader string) counted {
 	if mayBeSilent(s.queue) {
@@ -101,8 +111,8 @@ func holdAfterLoss(server amqp.Table) time.Duration {
 	return keptFor
 }
 
-func (r *inboxRun) readCounted(ctx context.Context) (c counted, err error) {
-	facts, err := declared.TableOf(r.store).Read(ctx, []declared.Kind{countedKind})
+func (r *inboxRun) readCounted(ctx context.Context, st store.Store) (c counted, err error) {
+	facts, err := declared.TableOf(st).Read(ctx, []declared.Kind{countedKind})
 	for _, fact := range facts {
 		if fact.Name == r.readerName() {
 			_ = json.Unmarshal([]byte(fact.Value), &c) // without a record, the Inbox waits for every consumer
@@ -114,6 +124,14 @@ func (r *inboxRun) readCounted(ctx context.Context) (c counted, err error) {
 func (r *inboxRun) factOf(c counted) declared.Fact {
 	value, _ := json.Marshal(c)
 	return declared.Fact{Kind: countedKind, Name: r.readerName(), Value: string(value)}
+}
+
+// replaceCounted does nothing if another replica has changed the record.
+func (r *inboxRun) replaceCounted(ctx context.Context, old, next counted) error {
+	if old == next {
+		return nil
+	}
+	return r.store.Tables().Write(ctx, r.factOf(old).Update(r.store.Tables(), r.factOf(next).Value))
 }
 
 // writeCounted records at most what RabbitMQ counts now, because any surplus would let another consumer pass for ours.
@@ -148,7 +166,7 @@ func (r *inboxReader) leave(ctx context.Context) {
 	case r.hasNodeEnded(ctx):
 		next.Hold = holdAfterLoss(r.conn.Properties)
 	}
-	_ = r.store.Tables().Write(ctx, r.factOf(r.counted).Update(r.store.Tables(), r.factOf(next).Value))
+	_ = r.replaceCounted(ctx, r.counted, next)
 }
 
 // hasNodeEnded reports whether the server has hung up, and no longer accepts connections. Hanging up alone proves nothing,

@@ -29,7 +29,7 @@ func TestWhenAStandbyEnds(t *testing.T) {
 		"another consumer":                  {counted{}, always(50, 1), never},
 		"another one beside a lost one":     {ended, always(50, 2), never},
 		"a killed replica":                  {abandoned, always(50, 0), 0},
-		"a killed node":                     {ended, always(50, 1), untakenTicks},
+		"a killed node":                     {ended, always(50, 1), untakenTicks + 1},
 		"a killed node of RabbitMQ 4.3":     {kept, always(50, 1), 61},
 		"a killed node and no messages":     {ended, always(0, 1), never},
 		"a frozen node":                     {silent, always(50, 1), longest + 1},
@@ -44,7 +44,13 @@ func TestWhenAStandbyEnds(t *testing.T) {
 				return amqp.Queue{}
 			}
 			return amqp.Queue{Messages: 50, Consumers: 1}
-		}, 20 + untakenTicks},
+		}, 20 + untakenTicks + 1},
+		"a consumer that leaves": {counted{Consumers: 2}, func(second int) amqp.Queue {
+			if second < 2 {
+				return amqp.Queue{Messages: 50, Consumers: 2}
+			}
+			return amqp.Queue{Messages: 50, Consumers: 1}
+		}, 2 + untakenTicks + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -135,6 +135,37 @@ func TestAReconnectDoesNotAddToTheRecordedConsumers(t *testing.T) {
 	b.awaitCount(1, recordOf(1))
 }
 
+// The first replica stalls between subscribing and recording that, while the record still has a consumer of a lost node.
+func TestANewSubscriptionIsNotTakenForALostOne(t *testing.T) {
+	b := sqliteBilling(t)
+	stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.awaitLog(1, logReading)
+	stop()
+	b.awaitConsumers(0)
+	b.db.Exec(`UPDATE #declaration SET value = '{"consumers":1}' WHERE kind = 'inbox_consumers'`)
+	b.publish("orders", orderMessages(1, 300)...)
+	stalled, resume := context.WithCancel(t.Context())
+	defer resume()
+	b.start(b.orderedInbox(afterTransaction{b.open(inOrder), func() {
+		if stalled.Err() == nil && b.db.Count(recordOf(0)) > 0 {
+			<-stalled.Done()
+		}
+	}}, time.Hour, toOrder).Run)
+	b.awaitCount(1, recordOf(0)) // so the others wait for every consumer
+	resume()
+	b.wantOrders(span(1, 300)...)
+}
+
+type afterTransaction struct {
+	store.Store
+	then func()
+}
+
+func (a afterTransaction) Transaction(ctx context.Context, txType string, f func(context.Context, any, store.Store) error) error {
+	defer a.then()
+	return a.Store.Transaction(ctx, txType, f)
+}
+
 func recordOf(consumers int) string {
 	return fmt.Sprintf(`declaration WHERE kind = 'inbox_consumers' AND value LIKE '{"consumers":%d%%'`, consumers)
 }

@@ -67,11 +67,11 @@ func (r *inboxReader) subscribeAlone(ctx context.Context) error {
 }
 
 func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) error {
-	queue, err := r.inspect(ctx, r.queue)
+	counted, err := r.readCounted(ctx, r.store) // first, so that RabbitMQ's figures include every subscription in it
 	if err != nil {
 		return err
 	}
-	counted, err := r.readCounted(ctx)
+	queue, err := r.inspect(ctx, r.queue)
 	if err != nil {
 		return err
 	}
@@ -85,9 +85,16 @@ func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) erro
 	}
 	// If a message in the line crashes the process, that mustn't use up the deliveries of those in RabbitMQ.
 	r.advanceLineAfresh(ctx)
+	announced := seen.before(r.id)
+	if err := r.replaceCounted(ctx, counted, announced); err != nil {
+		return err
+	}
 	err = r.rehearse(ctx, r.marker("lock"), func(in store.Store) error {
 		if err := r.checkBarrier(ctx, in); err != nil {
 			return err
+		}
+		if current, err := r.readCounted(ctx, in); err != nil || current != announced {
+			return cmp.Or(err, errTaken)
 		}
 		ctx, cancel := withTimeout(ctx, lockedFor)
 		defer cancel()
@@ -100,7 +107,10 @@ func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) erro
 		r.counted = seen.with(r.id) // even a request that fails can have subscribed
 		return r.subscribe(ctx)
 	})
-	if err == nil && queue.Consumers > 0 {
+	switch {
+	case queue.Consumers > 0 && r.counted.Reader == "": // it hasn't subscribed, so others needn't wait for it
+		_ = r.replaceCounted(ctx, announced, counted)
+	case queue.Consumers > 0 && err == nil:
 		r.log.WarnContext(ctx, "the inbox has subscribed beside a consumer that it takes for a lost one of its own",
 			"consumers", queue.Consumers)
 	}
