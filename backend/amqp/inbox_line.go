@@ -33,6 +33,9 @@ const lineKept = 24 * time.Hour
 // lineRechecks is how many messages behind a stuck one are tried again each second.
 const lineRechecks = 10
 
+// lineTicks is how often the replica that reads checks for messages that others have added to the line.
+const lineTicks = 30
+
 // inboxLine is what a replica knows about the line.
 type inboxLine struct {
 	isOpen   bool    // it may have messages
@@ -76,6 +79,15 @@ func (r *inboxRun) advanceLine(ctx context.Context, mayGoOn func() bool) {
 func (r *inboxRun) advanceLineAfresh(ctx context.Context) {
 	r.line = inboxLine{isOpen: true}
 	r.advanceLine(ctx, func() bool { return true })
+}
+
+// findLine notices what another reader of an auto-delete queue has added, because that one may have stopped since. The
+// replica that subscribed first doesn't know that its queue is auto-delete, so this runs for any queue.
+func (r *inboxRun) findLine(ctx context.Context) {
+	if r.line.hasGrown = true; !r.line.isOpen {
+		r.line.events, _ = r.waitingEvents(ctx, nil) // the next write or probe deals with an outage
+		r.line.isOpen = len(r.line.events) > 0
+	}
 }
 
 // reportReading is for a subscription that can store messages.

@@ -262,6 +262,23 @@ func TestReplicasShareAnAutoDeleteQueue(t *testing.T) {
 	}
 }
 
+func TestAReplicaTakesOverTheLineOfAnAutoDeleteQueue(t *testing.T) {
+	b := sqliteBilling(t)
+	b.makeAutoDelete(true)
+	b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.awaitLog(1, logReading)
+	var hasFailed atomic.Bool
+	stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, func(amqp091.Delivery) (any, error) {
+		hasFailed.Store(true)
+		return nil, errors.New("a bug")
+	}).Run)
+	b.awaitConsumers(2)
+	b.publish("orders", orderMessages(1, 20)...)
+	poll.Until(t, "the second replica has got a message", hasFailed.Load)
+	stop()
+	b.awaitCount(20, "event WHERE name = 'order.placed'")
+}
+
 func TestANewOrderedReceiverDoesNotDeleteAQueue(t *testing.T) {
 	b := postgresBilling(t)
 	b.makeAutoDelete(true)
