@@ -23,15 +23,19 @@ func (s *session) inspect(ctx context.Context, queue string) (state amqp.Queue, 
 	return state, err
 }
 
-var inequivalent = regexp.MustCompile(`inequivalent arg '([^']+)' .* but current is (?:the value )?'(.*?)'(?: of type '(\w+)')?"?$`)
+// RabbitMQ cuts its error at 255 bytes, so with a long queue name, only the property's name is left.
+var (
+	inequivalent = regexp.MustCompile(`inequivalent arg '([^']+)'`)
+	currentValue = regexp.MustCompile(` but current is (?:the value )?'(.*?)'(?: of type '(\w+)')?"?$`)
+)
 
 // describe returns the properties with which a queue was declared, at least as far as the wanted one, if any. It doesn't show
-// policies, and finds nothing without the permission to configure the queue.
+// policies. It only returns an error if the user lacks the permission to configure the queue.
 //
 // AMQP has no request for that, but RabbitMQ refuses a declaration by naming the first property that differs, and its value.
 // So each try repeats what the earlier ones have revealed. One argument is invalid, so that the request can't create the
 // queue, should that have just gone.
-func (s *session) describe(ctx context.Context, name, wanted string) amqp.Table {
+func (s *session) describe(ctx context.Context, name, wanted string) (amqp.Table, error) {
 	const mostTries = 12
 	found := amqp.Table{"x-quorum-initial-group-size": int32(-1)}
 	for n := 0; n < mostTries && found[wanted] == nil; n++ {
@@ -39,16 +43,32 @@ func (s *session) describe(ctx context.Context, name, wanted string) amqp.Table 
 			_, err := channel.QueueDeclare(name, found["durable"] != false, found["auto_delete"] == true, exclusive, noWait, found)
 			return err
 		})
-		differs := inequivalent.FindStringSubmatch(fmt.Sprint(err))
-		if differs == nil || found[differs[1]] != nil {
-			break
+		if code(err) == amqp.AccessRefused {
+			return nil, err
 		}
-		property, value, kind := differs[1], differs[2], differs[3]
-		if number, err := strconv.ParseInt(value, 10, 64); err == nil && kind != "longstr" {
-			found[property] = number
-		} else if found[property] = value; kind != "longstr" && (value == "true" || value == "false") {
-			found[property] = value == "true"
+		differs, current := inequivalent.FindStringSubmatch(fmt.Sprint(err)), currentValue.FindStringSubmatch(fmt.Sprint(err))
+		switch {
+		case differs == nil || found[differs[1]] != nil:
+			return found, nil
+		case differs[1] == "durable":
+			found["durable"] = false
+		case differs[1] == "auto_delete":
+			found["auto_delete"] = true
+		case current == nil:
+			return found, nil
+		default:
+			found[differs[1]] = argumentOf(current[1], current[2])
 		}
 	}
-	return found
+	return found, nil
+}
+
+func argumentOf(value, kind string) any {
+	if number, err := strconv.ParseInt(value, 10, 64); err == nil && kind != "longstr" {
+		return number
+	}
+	if kind != "longstr" && (value == "true" || value == "false") {
+		return value == "true"
+	}
+	return value
 }

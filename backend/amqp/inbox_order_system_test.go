@@ -23,6 +23,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -260,6 +261,28 @@ func TestReplicasShareAnAutoDeleteQueue(t *testing.T) {
 			b.wantOrders(span(1, 100)...)
 		})
 	}
+}
+
+func TestInboxRecognizesAnAutoDeleteQueueWithALongName(t *testing.T) {
+	b, name := sqliteBilling(t), strings.Repeat("q", 200)
+	_, err := b.channel.QueueDeclare(name, true, true, false, false, nil)
+	wantNoError(t, err)
+	for n := range 2 {
+		b.start(b.inbox(b.open(inOrder), name, toOrder).Run)
+		b.awaitLog(n+1, logReading)
+	}
+}
+
+func TestInboxWarnsIfItCannotRecognizeAnAutoDeleteQueue(t *testing.T) {
+	b := sqliteBilling(t)
+	b.makeAutoDelete(true)
+	inbox, err := amqp.NewInbox(b.open(), services.BrokerOf(t, b.url).User("", "", ".*"), "orders", toOrder, b.options)
+	wantNoError(t, err)
+	inbox.SetTick(20 * time.Millisecond)
+	b.start(inbox.Run)
+	b.awaitLog(1, logReading)
+	b.startLedger()
+	b.awaitLog(1, "can't tell whether its queue is auto-delete")
 }
 
 func TestAReplicaTakesOverTheLineOfAnAutoDeleteQueue(t *testing.T) {

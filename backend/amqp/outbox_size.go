@@ -101,7 +101,7 @@ func (s *sender) askForLimit(ctx context.Context, d *delivery) {
 	ctx, cancel := withTimeout(ctx, pingTimeout)
 	defer cancel()
 	_ = s.publishers.use(ctx, func(p *publisher) {
-		queue := p.describe(ctx, d.key, "")
+		queue, _ := p.describe(ctx, d.key, "")
 		l.isDescribed = p.alive()
 		// A quorum queue takes a message of any size as long as it isn't full.
 		if limit, found := queue["x-max-length-bytes"].(int64); found && l.isDescribed && queue["x-queue-type"] != "quorum" {
