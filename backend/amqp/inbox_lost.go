@@ -3,8 +3,10 @@ package amqp
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -169,16 +171,18 @@ func (r *inboxReader) leave(ctx context.Context) {
 	_ = r.replaceCounted(ctx, r.counted, next)
 }
 
-// hasNodeEnded reports whether the server has hung up, and no longer accepts connections. Hanging up alone proves nothing,
-// because a load balancer also does that for a node that is frozen.
+// hasNodeEnded reports whether the server has hung up, and now refuses connections. Hanging up alone proves nothing,
+// because a load balancer also does that for a node that is frozen. Any other error may only mean that the network is down.
 func (r *inboxReader) hasNodeEnded(ctx context.Context) bool {
 	const tries, gap = 3, 100 * time.Millisecond // a process that is ending closes its sockets one by one
 	for n := 0; n < tries && r.socket.isHungUp.Load(); n++ {
 		conn, err := (&net.Dialer{Timeout: closeTimeout}).DialContext(ctx, "tcp", r.socket.RemoteAddr().String())
-		if err != nil {
-			return ctx.Err() == nil
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return true
 		}
-		_ = conn.Close()
+		if err == nil {
+			_ = conn.Close()
+		}
 		time.Sleep(gap)
 	}
 	return false

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,5 +78,21 @@ func TestNewerServersKeepTheMessagesOfALostNode(t *testing.T) {
 		if got := holdAfterLoss(amqp.Table{"version": version}); got != want {
 			t.Errorf("version %v keeps them for %s, want %s", version, got, want)
 		}
+	}
+}
+
+type connectedTo struct {
+	net.Conn
+	addr net.Addr
+}
+
+func (c connectedTo) RemoteAddr() net.Addr { return c.addr }
+
+func TestAFailedDialDoesNotShowThatANodeHasEnded(t *testing.T) {
+	t.Parallel()
+	invalid := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1 << 16}
+	r := &inboxReader{session: &session{socket: newSocket(connectedTo{addr: invalid})}}
+	if r.socket.isHungUp.Store(true); r.hasNodeEnded(t.Context()) {
+		t.Error("it takes an error other than a refusal for the node's end")
 	}
 }
