@@ -3,6 +3,7 @@ package amqp
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"strconv"
 
@@ -40,7 +41,9 @@ func (s *session) describe(ctx context.Context, name, wanted string) (amqp.Table
 	found := amqp.Table{"x-quorum-initial-group-size": int32(-1)}
 	for n := 0; n < mostTries && found[wanted] == nil; n++ {
 		err := s.callAside(ctx, "ask about queue "+name, func(channel *amqp.Channel) error {
-			_, err := channel.QueueDeclare(name, found["durable"] != false, found["auto_delete"] == true, exclusive, noWait, found)
+			arguments := amqp.Table{"x-queue-type": "quorum"} // without one, RabbitMQ would compare the vhost's default
+			maps.Copy(arguments, found)
+			_, err := channel.QueueDeclare(name, found["durable"] != false, found["auto_delete"] == true, exclusive, noWait, arguments)
 			return err
 		})
 		if code(err) == amqp.AccessRefused {
@@ -54,6 +57,8 @@ func (s *session) describe(ctx context.Context, name, wanted string) (amqp.Table
 			found["durable"] = false
 		case differs[1] == "auto_delete":
 			found["auto_delete"] = true
+		case differs[1] == "x-queue-type":
+			found["x-queue-type"] = "classic"
 		case current == nil:
 			return found, nil
 		default:
@@ -61,6 +66,14 @@ func (s *session) describe(ctx context.Context, name, wanted string) (amqp.Table
 		}
 	}
 	return found, nil
+}
+
+// largestBody returns the x-max-length-bytes of a queue that is known to be a classic one. A quorum queue takes a message of
+// any size as long as it isn't full.
+func (s *session) largestBody(ctx context.Context, name string) (bytes int, found bool) {
+	queue, _ := s.describe(ctx, name, "")
+	limit, found := queue["x-max-length-bytes"].(int64)
+	return int(limit), found && queue["x-queue-type"] == "classic"
 }
 
 func argumentOf(value, kind string) any {

@@ -404,6 +404,22 @@ func TestOutboxKeepsALargeMessagesPlaceInAQuorumQueue(t *testing.T) {
 	}
 }
 
+func TestOnlyAClassicQueueLimitsTheSizeOfAMessage(t *testing.T) {
+	t.Parallel()
+	node := services.OwnRabbitMQ(t)
+	b := newBilling(t, node.URL, stores.SQLite(t, shared))
+	for _, byDefault := range []string{"classic", "quorum"} { // RabbitMQ 3.10 doesn't have that setting
+		node.Eval(`catch rabbit_vhost:update_metadata(<<"/">>, #{default_queue_type => <<"` + byDefault + `">>}, <<"test">>), ok`)
+		for _, kind := range []string{"classic", "quorum"} {
+			name := kind + " among " + byDefault
+			b.declare(name, amqp091.Table{"x-queue-type": kind, "x-max-length-bytes": 100, "x-overflow": "reject-publish"})
+			if bytes, found := b.inbox(b.open(), name, toOrder).LargestBody(t.Context()); found != (kind == "classic") || bytes != 100 {
+				t.Errorf("%s: the limit is %d bytes, and it applies to a message: %t", name, bytes, found)
+			}
+		}
+	}
+}
+
 // The last message would fit at any time.
 func TestOutboxKeepsTheOrderOfAFullQueue(t *testing.T) {
 	t.Parallel()

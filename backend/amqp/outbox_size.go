@@ -101,11 +101,9 @@ func (s *sender) askForLimit(ctx context.Context, d *delivery) {
 	ctx, cancel := withTimeout(ctx, pingTimeout)
 	defer cancel()
 	_ = s.publishers.use(ctx, func(p *publisher) {
-		queue, _ := p.describe(ctx, d.key, "")
-		l.isDescribed = p.alive()
-		// A quorum queue takes a message of any size as long as it isn't full.
-		if limit, found := queue["x-max-length-bytes"].(int64); found && l.isDescribed && queue["x-queue-type"] != "quorum" {
-			s.routes.queueLimits.learn(d.route(), int(limit)+1)
+		limit, found := p.largestBody(ctx, d.key)
+		if l.isDescribed = p.alive(); found && l.isDescribed {
+			s.routes.queueLimits.learn(d.route(), limit+1)
 			s.routes.queueLimits.apply(d)
 		}
 	})
