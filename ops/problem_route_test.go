@@ -191,7 +191,37 @@ func TestStatusNamesTheMessageThatHoldsItsRoute(t *testing.T) {
 				b.must(err)
 				contains(t, fmt.Sprint(report.Problems), "cancel delivery 1")
 				lacks(t, fmt.Sprint(report.Problems), "retry --now")
+				if p := report.Problems[0]; p.RetryNow || p.Delivery != 1 {
+					t.Errorf("the dashboard would offer a retry: %+v", p)
+				}
 			})
 		})
 	}
+}
+
+var needsRoom = store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: stored.QueueRefused + stored.NeedsRoom + "5 bytes"}
+
+func TestStatusNamesAMessageOfTheRouteInItsHeadline(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		key := stored.RabbitMQOutbox
+		b := &routeBundle{storeBundle{T: t, Store: stores.SQLite(t).Open(outboxRegistry(key))}, key}
+		b.publish("default:earlier", 1, needsRoom)
+		b.publish("default:mails", 3, needsRoom)
+		b.publish("default:later", 1, needsRoom)
+		contains(t, b.rounds(8, func() {}), `with key "mails" keep failing`, "cancel delivery 2`")
+	})
+}
+
+func TestAFullQueueDoesNotHideMessagesThatFailedForGood(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		key := stored.RabbitMQOutbox
+		b := &routeBundle{storeBundle{T: t, Store: stores.SQLite(t).Open(outboxRegistry(key))}, key}
+		contains(t, b.rounds(10, func() {
+			b.publish("default:mails", 5, store.Ack{Status: waybill.Failed, Error: needsRoom.Error})
+			b.must(b.AddTally(b.Context(), []store.Tally{{Receiver: key, Failed: 5}}))
+			b.publish("default:mails", 1, needsRoom)
+		}), "failed for good", "retry them with", "Any later messages")
+	})
 }

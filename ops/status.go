@@ -57,7 +57,7 @@ type Problem struct {
 	Down           bool      `json:"-"`                     // nothing succeeds, so a pause would hold up no working deliveries
 	HasFired       bool      `json:"-"`                     // some of the receiver's failures have fired a failure event
 	IsBeyondRepair bool      `json:"-"`                     // its events can only be dismissed
-	Delivery       int64     `json:"delivery_id,omitempty"` // the failed one, if only one key is blocked
+	Delivery       int64     `json:"delivery_id,omitempty"` // the one that holds up a single key or route
 	Target         string    `json:"target,omitempty"`      // the key that is paused
 	Event          string    `json:"event,omitempty"`       // the name that no receiver matches
 	Batch          int64     `json:"batch,omitempty"`       // the one that is blocked

@@ -43,6 +43,9 @@ func Find(s *read.State) Verdict {
 		}
 	}
 	for i, found := range v.Findings {
+		if found.Kind == Failing && found.Delivery != 0 { // it doesn't advise a retry
+			continue
+		}
 		if warning := alreadyFired(s, found.Receiver(), phrase.LeftOut); warning != "" && found.Kind.definition().RetriesFailed {
 			if found.Delivery != 0 {
 				warning = alreadyFired(s, found.Receiver(), phrase.AlreadyFired)

@@ -80,7 +80,7 @@ type Finding struct {
 	Lane           string   // empty if it concerns several
 	Since          time.Time
 	Deliveries     int64  // how many wait or failed because of it
-	Delivery       int64  // the failed one, if only one key is blocked
+	Delivery       int64  // the one that holds up a single key or route
 	Batch          int64  // the one that is blocked
 	Target         string // the key that is paused
 	Event          string // the name that no receiver matches
