@@ -104,9 +104,16 @@ func TestInboxWaitsForAnotherConsumerOfAnOrderedQueue(t *testing.T) {
 
 func TestInboxWaitsForAnotherConsumerAfterItsOwnHasLeft(t *testing.T) {
 	onEachBilling(t, func(b *billing) {
-		stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
-		b.awaitLog(1, logReading)
-		stop()
+		runs := 0
+		poll.Until(b, "RabbitMQ has confirmed a close in time", func() bool {
+			runs++
+			b.publish("orders", orderMessages(runs, runs)...) // or a second run would distrust the queue's zeros
+			stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+			b.awaitLog(runs, logReading)
+			stop()
+			b.awaitConsumers(0)
+			return b.db.Count(recordOf(0)) == 1
+		})
 		wantNoError(b, b.channel.Qos(1, 0, false))
 		_, err := b.channel.Consume("orders", "stuck", false, false, false, false, nil)
 		wantNoError(b, err)
@@ -310,7 +317,7 @@ func TestANewOrderedReceiverDoesNotDeleteAQueue(t *testing.T) {
 	b.startLedger()
 	poll.Until(t, "the Inbox has noticed the receiver", func() bool {
 		report, err := ops.Status(t.Context(), b.open(), nil)
-		return err == nil && (len(report.Hints) > 0 || len(b.log.Lines("no queue")) > 0)
+		return err == nil && strings.Contains(fmt.Sprint(report.Hints), "the queue is auto-delete")
 	})
 	b.awaitConsumers(1)
 	b.publish("orders", orderMessages(1, 3)...)

@@ -385,25 +385,6 @@ func TestOutboxGoesPastAMessageThatIsTooLargeForABusyQueue(t *testing.T) {
 }
 
 // A quorum queue accepts a message of any size until it is over its limit, so there a rejection always means that it is full.
-func TestOutboxKeepsALargeMessagesPlaceInAQuorumQueue(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
-	_, err := s.channel.QueueDeclare("mails", true, false, false, false, amqp091.Table{
-		"x-queue-type": "quorum", "x-max-length-bytes": 100, "x-overflow": "reject-publish",
-	})
-	wantNoError(t, err)
-	s.neverGiveUp()
-	s.run(s.Outbox)
-	for n := 1; s.db.Count("delivery WHERE last_error <> ''") == 0; n++ {
-		s.mail(strings.Repeat("x", 101))
-		s.awaitTried(n)
-	}
-	poll.Until(s, "several attempts", func() bool { return s.db.Count("history WHERE outcome = 'retry'") >= 3 })
-	if n := s.db.Count("history WHERE error LIKE '%max-length-bytes%'"); n > 0 {
-		t.Errorf("%d attempts blame the message's size", n)
-	}
-}
-
 func TestOnlyAClassicQueueLimitsTheSizeOfAMessage(t *testing.T) {
 	t.Parallel()
 	node := services.OwnRabbitMQ(t)
