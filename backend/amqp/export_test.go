@@ -1,6 +1,9 @@
 package amqp
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // SetAckAfter changes how long a message stays unacknowledged.
 func (b *Backend) SetAckAfter(d time.Duration) { b.ackAfter = d }
@@ -22,3 +25,15 @@ func (i *Inbox) SetLimits(wait, timeout time.Duration) { i.times.wait, i.times.t
 
 // SetLost changes how long RabbitMQ needs to give up on a silent node.
 func (i *Inbox) SetLost(d time.Duration) { i.times.lost = d }
+
+// HoldAfterLoss returns how long the Inbox's server keeps the messages of a lost node.
+func (i *Inbox) HoldAfterLoss(ctx context.Context) (hold time.Duration) {
+	(&inboxRun{Inbox: i}).ask(ctx, func(s *session) { hold = holdAfterLoss(s.conn.Properties) })
+	return hold
+}
+
+// LargestBody reports what an Outbox would find out about the Inbox's queue.
+func (i *Inbox) LargestBody(ctx context.Context) (bytes int, found bool) {
+	(&inboxRun{Inbox: i}).ask(ctx, func(s *session) { bytes, found = s.largestBody(ctx, i.queue) })
+	return bytes, found
+}

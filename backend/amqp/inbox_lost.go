@@ -3,13 +3,16 @@ package amqp
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/store"
 )
 
 // A quorum queue counts the consumers of a lost node until that node is back. So the Inbox records how many of the queue's
@@ -51,7 +54,7 @@ func (s *standby) note(queue amqp.Queue, c counted) {
 	if c != s.counted || s.since.IsZero() {
 		s.counted, s.since, s.untaken = c, time.Now(), 0
 	}
-	if s.untaken++; queue.Messages < max(s.queue.Messages, 1) {
+	if s.untaken++; queue.Messages < max(s.queue.Messages, 1) || queue.Consumers != s.queue.Consumers {
 		s.untaken = 0
 	}
 	s.queue = queue
@@ -64,10 +67,8 @@ func (s *standby) isFree() bool {
 		return false
 	case s.queue.Consumers == 0:
 		return !mayBeSilent(s.queue) || s.Consumers == 0 || waited > s.longest
-	case s.untaken > untakenTicks:
-		return waited > s.Hold
-	default: // if nobody has seen the subscription end, it has probably gone with its process, and this is somebody else's
-		return s.Reader == "" && waited > s.longest
+	default: // only messages that stay in the queue tell a lost consumer from somebody else's
+		return s.untaken > untakenTicks && waited > s.Hold
 	}
 }
 
@@ -80,6 +81,15 @@ func (s *standby) trouble(patience time.Duration) error {
 		return errForeign
 	}
 	return nil
+}
+
+// before returns the record while a replica is subscribing. If the old one stayed, and a lost consumer went away just then,
+// the other replicas would take the new consumer for that one.
+func (s *standby) before(reader string) counted {
+	if s.queue.Consumers == 0 {
+		return counted{}
+	}
+	return counted{s.queue.Consumers, reader, s.longest}
 }
 
 // with returns the record once a replica has subscribed.
@@ -103,8 +113,8 @@ func holdAfterLoss(server amqp.Table) time.Duration {
 	return keptFor
 }
 
-func (r *inboxRun) readCounted(ctx context.Context) (c counted, err error) {
-	facts, err := declared.TableOf(r.store).Read(ctx, []declared.Kind{countedKind})
+func (r *inboxRun) readCounted(ctx context.Context, st store.Store) (c counted, err error) {
+	facts, err := declared.TableOf(st).Read(ctx, []declared.Kind{countedKind})
 	for _, fact := range facts {
 		if fact.Name == r.readerName() {
 			_ = json.Unmarshal([]byte(fact.Value), &c) // without a record, the Inbox waits for every consumer
@@ -118,9 +128,23 @@ func (r *inboxRun) factOf(c counted) declared.Fact {
 	return declared.Fact{Kind: countedKind, Name: r.readerName(), Value: string(value)}
 }
 
+// replaceCounted does nothing if another replica has changed the record.
+func (r *inboxRun) replaceCounted(ctx context.Context, old, next counted) error {
+	if old == next {
+		return nil
+	}
+	return r.store.Tables().Write(ctx, r.factOf(old).Update(r.store.Tables(), r.factOf(next).Value))
+}
+
+// writeCounted records at most what RabbitMQ counts now, because any surplus would let another consumer pass for ours.
 func (r *inboxReader) writeCounted(ctx context.Context) error {
 	if r.counted.Reader == "" {
 		return nil
+	}
+	if r.counted.Consumers > 1 {
+		var queue amqp.Queue
+		r.ask(ctx, func(s *session) { queue, _ = s.inspect(ctx, r.queue) })
+		r.counted.Consumers = min(r.counted.Consumers, max(queue.Consumers, 1))
 	}
 	return declared.TableOf(r.store).Set(ctx, r.factOf(r.counted))
 }
@@ -144,19 +168,21 @@ func (r *inboxReader) leave(ctx context.Context) {
 	case r.hasNodeEnded(ctx):
 		next.Hold = holdAfterLoss(r.conn.Properties)
 	}
-	_ = r.store.Tables().Write(ctx, r.factOf(r.counted).Update(r.store.Tables(), r.factOf(next).Value))
+	_ = r.replaceCounted(ctx, r.counted, next)
 }
 
-// hasNodeEnded reports whether the server has hung up, and no longer accepts connections. Hanging up alone proves nothing,
-// because a load balancer also does that for a node that is frozen.
+// hasNodeEnded reports whether the server has hung up, and now refuses connections. Hanging up alone proves nothing,
+// because a load balancer also does that for a node that is frozen. Any other error may only mean that the network is down.
 func (r *inboxReader) hasNodeEnded(ctx context.Context) bool {
 	const tries, gap = 3, 100 * time.Millisecond // a process that is ending closes its sockets one by one
 	for n := 0; n < tries && r.socket.isHungUp.Load(); n++ {
 		conn, err := (&net.Dialer{Timeout: closeTimeout}).DialContext(ctx, "tcp", r.socket.RemoteAddr().String())
-		if err != nil {
-			return ctx.Err() == nil
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return true
 		}
-		_ = conn.Close()
+		if err == nil {
+			_ = conn.Close()
+		}
 		time.Sleep(gap)
 	}
 	return false

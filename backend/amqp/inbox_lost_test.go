@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,12 +30,13 @@ func TestWhenAStandbyEnds(t *testing.T) {
 		"another consumer":                  {counted{}, always(50, 1), never},
 		"another one beside a lost one":     {ended, always(50, 2), never},
 		"a killed replica":                  {abandoned, always(50, 0), 0},
-		"a killed node":                     {ended, always(50, 1), untakenTicks},
+		"a killed node":                     {ended, always(50, 1), untakenTicks + 1},
 		"a killed node of RabbitMQ 4.3":     {kept, always(50, 1), 61},
-		"a killed node and no messages":     {ended, always(0, 1), longest + 1},
+		"a killed node and no messages":     {ended, always(0, 1), never},
 		"a frozen node":                     {silent, always(50, 1), longest + 1},
 		"a replica that died with its node": {abandoned, always(50, 1), longest + 1},
 		"another one in its place":          {abandoned, always(0, 1), never},
+		"another one after a reconnect":     {silent, always(0, 1), never},
 		"another one with a backlog": {abandoned, func(second int) amqp.Queue {
 			return amqp.Queue{Messages: 1000 - second/2, Consumers: 1}
 		}, never},
@@ -43,7 +45,13 @@ func TestWhenAStandbyEnds(t *testing.T) {
 				return amqp.Queue{}
 			}
 			return amqp.Queue{Messages: 50, Consumers: 1}
-		}, 20 + untakenTicks},
+		}, 20 + untakenTicks + 1},
+		"a consumer that leaves": {counted{Consumers: 2}, func(second int) amqp.Queue {
+			if second < 2 {
+				return amqp.Queue{Messages: 50, Consumers: 2}
+			}
+			return amqp.Queue{Messages: 50, Consumers: 1}
+		}, 2 + untakenTicks + 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -70,5 +78,21 @@ func TestNewerServersKeepTheMessagesOfALostNode(t *testing.T) {
 		if got := holdAfterLoss(amqp.Table{"version": version}); got != want {
 			t.Errorf("version %v keeps them for %s, want %s", version, got, want)
 		}
+	}
+}
+
+type connectedTo struct {
+	net.Conn
+	addr net.Addr
+}
+
+func (c connectedTo) RemoteAddr() net.Addr { return c.addr }
+
+func TestAFailedDialDoesNotShowThatANodeHasEnded(t *testing.T) {
+	t.Parallel()
+	invalid := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1 << 16}
+	r := &inboxReader{session: &session{socket: newSocket(connectedTo{addr: invalid})}}
+	if r.socket.isHungUp.Store(true); r.hasNodeEnded(t.Context()) {
+		t.Error("it takes an error other than a refusal for the node's end")
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/poll"
+	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -103,9 +104,16 @@ func TestInboxWaitsForAnotherConsumerOfAnOrderedQueue(t *testing.T) {
 
 func TestInboxWaitsForAnotherConsumerAfterItsOwnHasLeft(t *testing.T) {
 	onEachBilling(t, func(b *billing) {
-		stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
-		b.awaitLog(1, logReading)
-		stop()
+		runs := 0
+		poll.Until(b, "RabbitMQ has confirmed a close in time", func() bool {
+			runs++
+			b.publish("orders", orderMessages(runs, runs)...) // or a second run would distrust the queue's zeros
+			stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+			b.awaitLog(runs, logReading)
+			stop()
+			b.awaitConsumers(0)
+			return b.db.Count(recordOf(0)) == 1
+		})
 		wantNoError(b, b.channel.Qos(1, 0, false))
 		_, err := b.channel.Consume("orders", "stuck", false, false, false, false, nil)
 		wantNoError(b, err)
@@ -116,6 +124,58 @@ func TestInboxWaitsForAnotherConsumerAfterItsOwnHasLeft(t *testing.T) {
 		b.start(inbox.Run)
 		b.wantProblem("a consumer that isn't one of this service's inboxes", "")
 	})
+}
+
+func TestAReconnectDoesNotAddToTheRecordedConsumers(t *testing.T) {
+	b := sqliteBilling(t)
+	inbox, err := amqp.NewInbox(b.open(inOrder), through(b.proxy, b.url)+"?heartbeat=1", "orders", toOrder, b.options)
+	wantNoError(t, err)
+	inbox.SetTick(20 * time.Millisecond)
+	inbox.SetLost(0)
+	if inbox.HoldAfterLoss(t.Context()) > 0 {
+		t.Skip("this RabbitMQ makes the Inbox wait for another minute")
+	}
+	b.start(inbox.Run)
+	b.awaitLog(1, logReading)
+	b.proxy.Cut()
+	b.proxy.Restore()
+	b.awaitLog(2, logReading)
+	b.awaitCount(1, recordOf(1))
+}
+
+// The first replica stalls between subscribing and recording that, while the record still has a consumer of a lost node.
+func TestANewSubscriptionIsNotTakenForALostOne(t *testing.T) {
+	b := sqliteBilling(t)
+	stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.awaitLog(1, logReading)
+	stop()
+	b.awaitConsumers(0)
+	b.db.Exec(`UPDATE #declaration SET value = '{"consumers":1}' WHERE kind = 'inbox_consumers'`)
+	b.publish("orders", orderMessages(1, 300)...)
+	stalled, resume := context.WithCancel(t.Context())
+	defer resume()
+	b.start(b.orderedInbox(afterTransaction{b.open(inOrder), func() {
+		if stalled.Err() == nil && b.db.Count(recordOf(0)) > 0 {
+			<-stalled.Done()
+		}
+	}}, time.Hour, toOrder).Run)
+	b.awaitCount(1, recordOf(0)) // so the others wait for every consumer
+	resume()
+	b.wantOrders(span(1, 300)...)
+}
+
+type afterTransaction struct {
+	store.Store
+	then func()
+}
+
+func (a afterTransaction) Transaction(ctx context.Context, txType string, f func(context.Context, any, store.Store) error) error {
+	defer a.then()
+	return a.Store.Transaction(ctx, txType, f)
+}
+
+func recordOf(consumers int) string {
+	return fmt.Sprintf(`declaration WHERE kind = 'inbox_consumers' AND value LIKE '{"consumers":%d%%'`, consumers)
 }
 
 // A load balancer does this to the clients of a frozen node. RabbitMQ then still has messages for the lost consumer.
@@ -210,6 +270,45 @@ func TestReplicasShareAnAutoDeleteQueue(t *testing.T) {
 	}
 }
 
+func TestInboxRecognizesAnAutoDeleteQueueWithALongName(t *testing.T) {
+	b, name := sqliteBilling(t), strings.Repeat("q", 200)
+	_, err := b.channel.QueueDeclare(name, true, true, false, false, nil)
+	wantNoError(t, err)
+	for n := range 2 {
+		b.start(b.inbox(b.open(inOrder), name, toOrder).Run)
+		b.awaitLog(n+1, logReading)
+	}
+}
+
+func TestInboxWarnsIfItCannotRecognizeAnAutoDeleteQueue(t *testing.T) {
+	b := sqliteBilling(t)
+	b.makeAutoDelete(true)
+	inbox, err := amqp.NewInbox(b.open(), services.BrokerOf(t, b.url).User("", "", ".*"), "orders", toOrder, b.options)
+	wantNoError(t, err)
+	inbox.SetTick(20 * time.Millisecond)
+	b.start(inbox.Run)
+	b.awaitLog(1, logReading)
+	b.startLedger()
+	b.awaitLog(1, "can't tell whether its queue is auto-delete")
+}
+
+func TestAReplicaTakesOverTheLineOfAnAutoDeleteQueue(t *testing.T) {
+	b := sqliteBilling(t)
+	b.makeAutoDelete(true)
+	b.start(b.orderedInbox(b.open(inOrder), time.Hour, toOrder).Run)
+	b.awaitLog(1, logReading)
+	var hasFailed atomic.Bool
+	stop := b.start(b.orderedInbox(b.open(inOrder), time.Hour, func(amqp091.Delivery) (any, error) {
+		hasFailed.Store(true)
+		return nil, errors.New("a bug")
+	}).Run)
+	b.awaitConsumers(2)
+	b.publish("orders", orderMessages(1, 20)...)
+	poll.Until(t, "the second replica has got a message", hasFailed.Load)
+	stop()
+	b.awaitCount(20, "event WHERE name = 'order.placed'")
+}
+
 func TestANewOrderedReceiverDoesNotDeleteAQueue(t *testing.T) {
 	b := postgresBilling(t)
 	b.makeAutoDelete(true)
@@ -218,7 +317,7 @@ func TestANewOrderedReceiverDoesNotDeleteAQueue(t *testing.T) {
 	b.startLedger()
 	poll.Until(t, "the Inbox has noticed the receiver", func() bool {
 		report, err := ops.Status(t.Context(), b.open(), nil)
-		return err == nil && (len(report.Hints) > 0 || len(b.log.Lines("no queue")) > 0)
+		return err == nil && strings.Contains(fmt.Sprint(report.Hints), "the queue is auto-delete")
 	})
 	b.awaitConsumers(1)
 	b.publish("orders", orderMessages(1, 3)...)

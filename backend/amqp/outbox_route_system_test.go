@@ -385,22 +385,19 @@ func TestOutboxGoesPastAMessageThatIsTooLargeForABusyQueue(t *testing.T) {
 }
 
 // A quorum queue accepts a message of any size until it is over its limit, so there a rejection always means that it is full.
-func TestOutboxKeepsALargeMessagesPlaceInAQuorumQueue(t *testing.T) {
+func TestOnlyAClassicQueueLimitsTheSizeOfAMessage(t *testing.T) {
 	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
-	_, err := s.channel.QueueDeclare("mails", true, false, false, false, amqp091.Table{
-		"x-queue-type": "quorum", "x-max-length-bytes": 100, "x-overflow": "reject-publish",
-	})
-	wantNoError(t, err)
-	s.neverGiveUp()
-	s.run(s.Outbox)
-	for n := 1; s.db.Count("delivery WHERE last_error <> ''") == 0; n++ {
-		s.mail(strings.Repeat("x", 101))
-		s.awaitTried(n)
-	}
-	poll.Until(s, "several attempts", func() bool { return s.db.Count("history WHERE outcome = 'retry'") >= 3 })
-	if n := s.db.Count("history WHERE error LIKE '%max-length-bytes%'"); n > 0 {
-		t.Errorf("%d attempts blame the message's size", n)
+	node := services.OwnRabbitMQ(t)
+	b := newBilling(t, node.URL, stores.SQLite(t, shared))
+	for _, byDefault := range []string{"classic", "quorum"} { // RabbitMQ 3.10 doesn't have that setting
+		node.Eval(`catch rabbit_vhost:update_metadata(<<"/">>, #{default_queue_type => <<"` + byDefault + `">>}, <<"test">>), ok`)
+		for _, kind := range []string{"classic", "quorum"} {
+			name := kind + " among " + byDefault
+			b.declare(name, amqp091.Table{"x-queue-type": kind, "x-max-length-bytes": 100, "x-overflow": "reject-publish"})
+			if bytes, found := b.inbox(b.open(), name, toOrder).LargestBody(t.Context()); found != (kind == "classic") || bytes != 100 {
+				t.Errorf("%s: the limit is %d bytes, and it applies to a message: %t", name, bytes, found)
+			}
+		}
 	}
 }
 
