@@ -1145,7 +1145,7 @@ components:
                   description: reading, standby or failing
                   type: string
               error:
-                  description: why it is failing, or why its standby doesn't end
+                  description: why it is failing, why its standby doesn't end, or why it can't keep the order
                   type: string
               process:
                   type: string
@@ -2212,7 +2212,7 @@ components:
                   description: reading, standby or failing
                   type: string
               error:
-                  description: why it is failing, or why its standby doesn't end
+                  description: why it is failing, why its standby doesn't end, or why it can't keep the order
                   type: string
               queue:
                   type: string
