@@ -141,10 +141,12 @@ func (r *inboxReader) writeCounted(ctx context.Context) error {
 	if r.counted.Reader == "" {
 		return nil
 	}
-	if r.counted.Consumers > 1 {
+	if r.counted.Consumers > 1 && r.deliveries != nil {
 		var queue amqp.Queue
 		r.ask(ctx, func(s *session) { queue, _ = s.inspect(ctx, r.queue) })
-		r.counted.Consumers = min(r.counted.Consumers, max(queue.Consumers, 1))
+		if queue.Consumers > 0 { // it includes this one, unless RabbitMQ hasn't answered
+			r.counted.Consumers = min(r.counted.Consumers, queue.Consumers)
+		}
 	}
 	return declared.TableOf(r.store).Set(ctx, r.factOf(r.counted))
 }
@@ -152,7 +154,7 @@ func (r *inboxReader) writeCounted(ctx context.Context) error {
 // leave closes the connection, and records how its subscription has ended. If that fails, the next replica only waits longer.
 func (r *inboxReader) leave(ctx context.Context) {
 	next := counted{Consumers: r.counted.Consumers, Hold: r.counted.Hold}
-	if next.Consumers > 1 && r.alive() { // a lost node may be back
+	if next.Consumers > 1 && r.alive() && r.deliveries != nil { // a lost node may be back
 		r.ask(ctx, func(s *session) {
 			if queue, _ := s.inspect(ctx, r.queue); queue.Consumers > 0 {
 				next.Consumers = min(next.Consumers, queue.Consumers)

@@ -57,6 +57,8 @@ func (r *inboxReader) subscribeAlone(ctx context.Context) error {
 		if ticks%ticksPerLook == 0 {
 			if isReading, err := r.isReplicaReading(ctx, seen.Reader); isReading || err != nil {
 				seen.since = time.Now()
+			} else if seen.queue.Consumers <= seen.Consumers { // beside a lost consumer, an idle queue is never free
+				r.advanceLineAfresh(ctx)
 			}
 			r.report(inboxes.Standby, seen.trouble(r.times.foreign))
 		}
