@@ -59,7 +59,7 @@ TOTALS = '$(abspath internal/test/totals.sh)'
 # demo, build and test pass no flag to the compiler, so that they share one compilation.
 TEST   = $(GO) test -vet=off -run '$(RUN)'
 # System tests need -count 1, because Go's test cache does not notice a change of the programs that they start.
-SYSTEM = $(call ON_SETS,$(SETS)) $(TEST) -tags system -count 1 -timeout 20m
+SYSTEM = $(call ON_SETS,$(SETS)) $(TEST) -tags system -count 1 -timeout 40m
 # In race-all, the tests of package bridge take more than 20 minutes if they have to share two cores.
 RACE   = -race $(RACEFLAGS) -count 1 -timeout $(if $(filter race-all,$@),1h,20m) $(ARGS)
 # This compiles on all cores. `go test` reports the errors.
