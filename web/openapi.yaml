@@ -1401,7 +1401,7 @@ components:
                   description: how many wait or failed because of it
                   type: integer
               delivery_id:
-                  description: the failed one, if only one key is blocked
+                  description: the one that holds up a single key or route
                   type: integer
               event:
                   description: the name that no receiver matches
