@@ -113,14 +113,16 @@ func holdAfterLoss(server amqp.Table) time.Duration {
 	return keptFor
 }
 
-func (r *inboxRun) readCounted(ctx context.Context, st store.Store) (c counted, err error) {
+// readCounted also returns the record as it is stored, which can have fields from a later release.
+func (r *inboxRun) readCounted(ctx context.Context, st store.Store) (c counted, record declared.Fact, err error) {
 	facts, err := declared.TableOf(st).Read(ctx, []declared.Kind{countedKind})
 	for _, fact := range facts {
 		if fact.Name == r.readerName() {
+			record = fact
 			_ = json.Unmarshal([]byte(fact.Value), &c) // without a record, the Inbox waits for every consumer
 		}
 	}
-	return c, err
+	return c, record, err
 }
 
 func (r *inboxRun) factOf(c counted) declared.Fact {
@@ -133,7 +135,11 @@ func (r *inboxRun) replaceCounted(ctx context.Context, old, next counted) error 
 	if old == next {
 		return nil
 	}
-	return r.store.Tables().Write(ctx, r.factOf(old).Update(r.store.Tables(), r.factOf(next).Value))
+	current, record, err := r.readCounted(ctx, r.store)
+	if err != nil || current != old {
+		return err
+	}
+	return r.store.Tables().Write(ctx, record.Update(r.store.Tables(), r.factOf(next).Value))
 }
 
 // writeCounted records at most what RabbitMQ counts now, because any surplus would let another consumer pass for ours.

@@ -79,3 +79,11 @@ func TestTheLineMovesBesideALostConsumerOfAnIdleQueue(t *testing.T) {
 	b.startAt(b.url)
 	b.wantOrders(span(1, 5)...)
 }
+
+func TestTakesOverARecordOfALaterRelease(t *testing.T) {
+	b := besideALostConsumer(t)
+	b.db.Exec(`UPDATE #declaration SET value = '{"consumers":1,"node":"a"}' WHERE kind = 'inbox_consumers'`)
+	b.publish("orders", orderMessages(1, 5)...)
+	b.startAt(b.url)
+	b.wantOrders(span(1, 5)...)
+}

@@ -69,7 +69,7 @@ func (r *inboxReader) subscribeAlone(ctx context.Context) error {
 }
 
 func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) error {
-	counted, err := r.readCounted(ctx, r.store) // first, so that RabbitMQ's figures include every subscription in it
+	counted, _, err := r.readCounted(ctx, r.store) // first, so that RabbitMQ's figures include every subscription in it
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) erro
 		if err := r.checkBarrier(ctx, in); err != nil {
 			return err
 		}
-		if current, err := r.readCounted(ctx, in); err != nil || current != announced {
+		if current, _, err := r.readCounted(ctx, in); err != nil || current != announced {
 			return cmp.Or(err, errTaken)
 		}
 		ctx, cancel := withTimeout(ctx, lockedFor)
