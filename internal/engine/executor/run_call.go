@@ -10,8 +10,10 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/ambient/many"
+	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/feature/calls"
 	"github.com/waybill-go/waybill/internal/text/secrets"
+	"github.com/waybill-go/waybill/store"
 )
 
 // call is a run of a waybill.OnMany receiver with several deliveries. Package calls explains the terms.
@@ -42,6 +44,10 @@ func (e *Executor) gather(r *run) *call {
 	ctx, cancel := context.WithTimeout(e.runs, r.delivery.Lease/2)
 	defer cancel()
 	gathered, err := calls.Gather(ctx, e.store, r.receiver, r.delivery)
+	if errors.Is(err, calls.ErrExpired) {
+		e.expireBehind(r, calls.Expiry.MakeRoom)
+		gathered, err = calls.Gather(ctx, e.store, r.receiver, r.delivery)
+	}
 	if err != nil {
 		e.failures.Warn("events not gathered, so the call has only one", "receiver", r.receiver.Key, "error", err)
 	}
@@ -53,6 +59,26 @@ func (e *Executor) gather(r *run) *call {
 		c.copies = append(c.copies, new(*d))
 	}
 	return c
+}
+
+// expireBehind cancels the expired messages that wait behind a delivery. It logs one line, because there can be thousands.
+func (e *Executor) expireBehind(r *run, expire func(calls.Expiry, context.Context) error) {
+	ctx, cancel := context.WithTimeout(e.runs, r.delivery.Lease/4)
+	defer cancel()
+	count := 0
+	err := expire(calls.Expiry{
+		Store: e.store, Receiver: r.receiver, Leader: r.delivery, Ack: record.Expiry,
+		Recorded: func(d *waybill.Delivery, ack store.Ack) {
+			count++
+			e.count(d, ack)
+		},
+	}, ctx)
+	if count > 0 {
+		e.log.Warn("deliveries expired", "receiver", r.receiver.Key, "count", count)
+	}
+	if err != nil {
+		e.failures.Warn("not all expired deliveries are cancelled yet", "receiver", r.receiver.Key, "error", err)
+	}
 }
 
 func (c *call) followers() []*waybill.Delivery {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -91,11 +92,15 @@ func (b *testBundle) fire(names string) []int64 {
 }
 
 func (b *testBundle) start(options bridge.Options) (stop func()) {
+	return b.startOn(local.New(), options)
+}
+
+func (b *testBundle) startOn(queue backend.TaskBackend, options bridge.Options) (stop func()) {
 	options.Logger = cmp.Or(options.Logger, slog.New(slog.NewTextHandler(b.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})))
 	ctx, cancel := context.WithCancel(b.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := bridge.Run(ctx, b.store, local.New(), options); err != nil {
+		if err := bridge.Run(ctx, b.store, queue, options); err != nil {
 			b.t.Error(err)
 		}
 	})

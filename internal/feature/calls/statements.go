@@ -14,10 +14,11 @@ func IsFollower(table, row string) string {
 }
 
 type statements struct {
-	candidates, next, keyless, leaders, lastSplit string
+	candidates, next, keyless, leaders, lastSplit, marked string
 
 	// These change some of @rows, and return their ids.
 	mark, claim, tried, setKey          sqldb.Operation
+	claimUntried, renew                 sqldb.Operation
 	limit, limitNext, stepAside, rejoin sqldb.Operation
 	succeed                             sqldb.Operation `sql:"optional"` // claim and ack in one
 }
@@ -79,6 +80,8 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 
 		lastSplit: `SELECT leader_claimed_at, call_limit FROM ` + d.delivery + ` WHERE id = @id AND call_limit IS NOT NULL`,
 
+		marked: `SELECT id FROM ` + d.delivery + ` WHERE id = @id AND leader_id IS NOT NULL`,
+
 		leaders: `SELECT id, leader_id FROM ` + d.delivery + ` AS d WHERE ` + d.inRows + ` AND ` + IsFollower(d.delivery, `d`),
 
 		// A follower's delay ends with its first call, so that it doesn't gather again if that call fails.
@@ -93,6 +96,11 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
        attempts = attempts + CASE WHEN @is_attempt AND NOT `+endsCancelled+` THEN 1 ELSE 0 END,
        starts = starts + CASE WHEN @is_attempt OR `+endsCancelled+` THEN 1 ELSE 0 END`,
 			stillFollows+` AND (@has_outcome OR cancelled_at IS NOT NULL)`, sqldb.AwaitLocked),
+
+		claimUntried: d.update(`status = 'claimed', claimed_by = @worker, claimed_at = @claimed_at, lease_expires_at = @claimed_at`,
+			`status <> 'claimed' AND claimed_at IS NULL AND leader_id IS NULL`, sqldb.SkipLocked),
+
+		renew: d.update(`due_at = `+d.now, `status <> 'claimed' AND due_at < `+d.now, sqldb.SkipLocked),
 
 		succeed: d.succeed,
 

@@ -1,0 +1,150 @@
+package calls
+
+import (
+	"context"
+	"time"
+
+	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+// A message from an Inbox can expire before its first call. If each such row needed its own claim, a receiver that had fallen
+// behind once would never catch up. So the worker that has a key's leader cancels the expired rows behind it, page by page.
+
+// Expiry cancels the rows behind a leader whose messages have expired.
+type Expiry struct {
+	Store    store.Store
+	Receiver *waybill.Receiver
+	Leader   *waybill.Delivery
+
+	Ack      func(claim waybill.Message, after time.Duration) store.Ack
+	Recorded func(*waybill.Delivery, store.Ack)
+}
+
+// MakeRoom cancels expired rows until enough others for a call are left in front.
+func (e Expiry) MakeRoom(ctx context.Context) error {
+	_, err := e.cancelPages(ctx)
+	return err
+}
+
+// PassOn is MakeRoom for a leader that has expired too. The first row that is still valid is about to expire, and on a busy
+// key it always would before its claim, so nothing would ever run. Its time therefore starts again, much as a message no
+// longer expires once RabbitMQ has handed it to a consumer.
+func (e Expiry) PassOn(ctx context.Context) error {
+	next, err := e.cancelPages(ctx)
+	if err != nil || next == nil || next.Event == nil || stored.Expiration(next.Event.Headers) == 0 {
+		return err
+	}
+	return inTransaction(ctx, e.Store, func(w writer) error {
+		_, err := w.change(w.sql.renew, []int64{next.ID})
+		return err
+	})
+}
+
+// cancelPages returns the first row that is left, or nil if it hasn't cancelled any.
+func (e Expiry) cancelPages(ctx context.Context) (next *waybill.Delivery, err error) {
+	if e.Leader.Target == "" { // such deliveries don't wait for each other
+		return nil, nil
+	}
+	g := gathering{store: e.Store, db: e.Store.Tables(), receiver: e.Receiver, leader: e.Leader}
+	began, after, hasCancelled := time.Now(), e.Leader.ID, false
+	var left []*waybill.Delivery
+	for len(left) < e.Receiver.MaxEvents {
+		page, err := g.pageWithEvents(ctx, after)
+		if err != nil {
+			return nil, err
+		}
+		if len(page) == 0 {
+			break
+		}
+		now := e.Leader.ClaimedAt.Add(time.Since(began)).Truncate(time.Microsecond)
+		var expired []*waybill.Delivery
+		for _, c := range page {
+			if after = c.ID; c.hasExpired(now) {
+				c.ClaimedBy, c.ClaimedAt = e.Leader.ClaimedBy, now
+				expired = append(expired, c.Delivery)
+			} else {
+				left = append(left, c.Delivery)
+			}
+		}
+		if len(expired) == 0 {
+			break
+		}
+		if err := e.cancel(ctx, expired); err != nil {
+			return nil, err
+		}
+		hasCancelled = true
+	}
+	if !hasCancelled || len(left) == 0 {
+		return nil, nil
+	}
+	return left[0], nil
+}
+
+// pageWithEvents returns the next rows behind the leader. The event of a row is nil if it is missing.
+func (g gathering) pageWithEvents(ctx context.Context, after int64) ([]candidate, error) {
+	page, err := g.candidates(ctx, after, acksPerStatement)
+	var ids []int64
+	for bytes := 0; len(ids) < len(page) && bytes < maxBytes; {
+		c := page[len(ids)]
+		ids, bytes = append(ids, c.Event.ID), bytes+c.bytes
+	}
+	if len(ids) == 0 {
+		return nil, err
+	}
+	events, err := g.events(ctx, ids)
+	for i, id := range ids {
+		page[i].Event = events[id]
+	}
+	return page[:len(ids)], err
+}
+
+// hasExpired is false for a row that has been claimed or has been in a call, because a receiver may have seen it.
+func (c candidate) hasExpired(now time.Time) bool {
+	if c.Event == nil || !c.ClaimedAt.IsZero() || c.lastLeader != 0 {
+		return false
+	}
+	after := stored.Expiration(c.Event.Headers)
+	return after > 0 && now.Sub(c.DueAt) >= after
+}
+
+// cancel claims and acknowledges rows in one transaction. It leaves out those that another session has locked or changed.
+func (e Expiry) cancel(ctx context.Context, expired []*waybill.Delivery) error {
+	var rows []int64
+	for _, d := range expired {
+		rows = append(rows, d.ID)
+	}
+	var recorded Outcomes
+	err := inTransaction(ctx, e.Store, func(w writer) error {
+		claimed, err := w.change(w.sql.claimUntried, rows, named.Args{"worker": expired[0].ClaimedBy, "claimed_at": expired[0].ClaimedAt})
+		if err != nil {
+			return err
+		}
+		var acks []store.Ack
+		for _, d := range expired {
+			if claimed[d.ID] {
+				acks = append(acks, e.Ack(d.Claim(), stored.Expiration(d.Event.Headers)))
+			}
+		}
+		recorded, err = w.ack(acks)
+		return err
+	})
+	for _, d := range expired {
+		if ack, ok := recorded[d.ID]; ok && err == nil {
+			e.Recorded(d, ack)
+		}
+	}
+	return err
+}
+
+// WasInCall reports whether a delivery has shared a call with others, which doesn't always count as an attempt.
+func WasInCall(ctx context.Context, st store.Store, delivery int64) (bool, error) {
+	db := st.Tables()
+	found, err := sqldb.Find(ctx, db.Planned(), "read the delivery's last call", scan.One[int64], feature.SQL(db).marked,
+		named.Args{"id": delivery})
+	return len(found) > 0, err
+}
