@@ -53,8 +53,18 @@ func TestDashboardUsesTheCurrentUsers(t *testing.T) {
 	onlyAdmits("ann")
 	replace(t, users, []byte("bob:read:"+string(hash)))
 	onlyAdmits("bob")
-	replace(t, users, []byte("ann:read"))
+	replace(t, users, []byte("carl:read\nann:read:"+string(hash)))
+	onlyAdmits("ann")
+	replace(t, users, []byte("ann:read:"+string(hash)+"\nbob:read:"+string(hash)+"\nann:raed:"+string(hash)))
 	onlyAdmits("bob")
+	replace(t, users, nil)
+	onlyAdmits("nobody")
+	replace(t, users, []byte("ann:read:"+string(hash)))
+	onlyAdmits("ann")
+	if err := os.Remove(users); err != nil {
+		t.Fatal(err)
+	}
+	onlyAdmits("nobody")
 	if n := strings.Count(stderr.String(), "users:1"); n != 1 {
 		t.Errorf("%d warnings of the wrong file, want 1: %s", n, stderr)
 	}

@@ -60,7 +60,7 @@ func FuzzUser(f *testing.F) {
 	const hash = "$2b$04$abcdefghijklmnopqrstuuyvPXIbu7xe6/CED2DzX8z6Si09MlzlW"
 	mutate.Fuzz(f, 1000, []string{"ann:operate+payloads:" + hash, "jörg:read:" + hash}, func(t *testing.T, line string) {
 		l := &login{accounts: map[string]account{}}
-		if err := l.add(line); (err == nil) != (len(l.accounts) == 1) {
+		if _, err := l.add(line); (err == nil) != (len(l.accounts) == 1) {
 			t.Errorf("%d users, %v", len(l.accounts), err)
 		}
 		for name, user := range l.accounts {

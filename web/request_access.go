@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -30,6 +31,9 @@ func FromHeader(header string, role Role, payloads bool) func(*http.Request) (Us
 // FromFile returns Config.Who for the users in a file. Each line has a name, a role and the bcrypt
 // hash of a password, as in ann:operate:$2y$10$… A role with +payloads may see payloads. The
 // program htpasswd -nB makes hashes.
+//
+// If only some lines are wrong, it returns an error together with a function for the other users. A name on a wrong line
+// can't log in, even if it is on another line too.
 func FromFile(path string) (func(*http.Request) (User, bool), error) {
 	text, err := textfile.ReadLoose(path, maxUsersFile)
 	if errors.Is(err, textfile.ErrTooLong) {
@@ -39,19 +43,23 @@ func FromFile(path string) (func(*http.Request) (User, bool), error) {
 		return nil, err
 	}
 	l := &login{accounts: map[string]account{}, lock: make(chan struct{}, 1)}
-	err = textfile.RawLines(bytes.NewReader(text), path, maxUsersFile, func(_ int, raw []byte) error {
+	var firstWrong error
+	var refused []string
+	err = textfile.RawLines(bytes.NewReader(text), path, maxUsersFile, func(number int, raw []byte) error {
 		if line := parse.Trim(string(raw)); line != "" && line[0] != '#' {
-			return l.add(line)
+			if name, err := l.add(line); err != nil {
+				firstWrong, refused = cmp.Or(firstWrong, fmt.Errorf("%s:%d: %w", path, number, err)), append(refused, name)
+			}
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
+	for _, name := range refused {
+		delete(l.accounts, name)
 	}
-	if len(l.accounts) == 0 {
-		return nil, fmt.Errorf("%s has no users: add a line such as ann:operate:$2y$10$…", path)
+	if err = cmp.Or(firstWrong, err); len(l.accounts) == 0 {
+		return nil, cmp.Or(err, fmt.Errorf("%s has no users: add a line such as ann:operate:$2y$10$…", path))
 	}
-	return l.who, nil
+	return l.who, err
 }
 
 // maxUsersFile is enough for 100,000 users.
@@ -74,13 +82,13 @@ type login struct {
 var bcryptHash = regexp.MustCompile(`(\$2[a-z]?\$\d\d\$[./A-Za-z0-9]{53})(?:[^./A-Za-z0-9]|$)`)
 
 // add reads one line. Its errors quote no field, because a hash or a password can be in any of them.
-func (l *login) add(line string) error {
+func (l *login) add(line string) (name string, err error) {
 	fields := strings.SplitN(parse.Unquote(line), ":", 3)
 	for i := range fields {
 		fields[i] = parse.Unquote(fields[i])
 	}
 	if len(fields) != 3 || fields[0] == "" {
-		return errors.New("write name:role:hash")
+		return fields[0], errors.New("write name:role:hash")
 	}
 	role, payloads := strings.CutSuffix(strings.ToLower(strings.ReplaceAll(fields[1], " ", "")), "+payloads")
 	user := account{User: User{Name: fields[0], Payloads: payloads, Role: -1}, lock: make(chan struct{}, 1)}
@@ -97,18 +105,18 @@ func (l *login) add(line string) error {
 	_, exists := l.accounts[user.Name]
 	switch {
 	case !utf8.ValidString(user.Name):
-		return errors.New("the name is not UTF-8 text: save the file as UTF-8")
+		return fields[0], errors.New("the name is not UTF-8 text: save the file as UTF-8")
 	case user.Role < 0:
-		return errors.New("the second field is not a role: write name:role:hash with read, operate or administer")
+		return fields[0], errors.New("the second field is not a role: write name:role:hash with read, operate or administer")
 	case wrongHash != nil || !strings.HasPrefix(fields[2], string(user.hash)):
-		return errors.New("the third field is not a bcrypt hash of 60 characters: make it with htpasswd -nB")
+		return fields[0], errors.New("the third field is not a bcrypt hash of 60 characters: make it with htpasswd -nB")
 	case len(hashes) > 1:
-		return errors.New("the line has two hashes: write each user on a separate line")
+		return fields[0], errors.New("the line has two hashes: write each user on a separate line")
 	case exists:
-		return errors.New("an earlier line has the same name: remove one")
+		return fields[0], errors.New("an earlier line has the same name: remove one")
 	}
 	l.accounts[user.Name] = user
-	return nil
+	return user.Name, nil
 }
 
 func (l *login) who(r *http.Request) (User, bool) {

@@ -42,6 +42,13 @@ func (r *Value[T]) Current() (T, error) {
 	return r.value, err
 }
 
+// Forget makes the next call of Current load the files that exist, even if they haven't changed.
+func (r *Value[T]) Forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.files = nil
+}
+
 // stat leaves out missing files, and pipes, which can be read only once.
 func (r *Value[T]) stat() (files []os.FileInfo) {
 	for _, path := range r.paths {
