@@ -20,6 +20,9 @@ func TestPagesThatOfferARetryNameTheFailureEvent(t *testing.T) {
 		} {
 			b.shows(b.get("oscar", path), http.StatusOK, want)
 		}
+		page := b.get("oscar", fmt.Sprint("delivery/", failed.ID))
+		b.lacks(page, "Retry now")
+		b.shows(b.get("oscar", b.link(page, "retry?id=")), http.StatusOK, "Nothing has changed yet", fired+"1 delivery")
 		if _, err := b.store.DB().Exec(`UPDATE waybill_history SET failure_event = NULL WHERE delivery_id = ?`, failed.ID); err != nil {
 			b.t.Fatal(err)
 		}
