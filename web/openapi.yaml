@@ -177,6 +177,7 @@ paths:
       - {$ref: "#/components/parameters/early"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -199,6 +200,7 @@ paths:
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -220,6 +222,7 @@ paths:
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -235,6 +238,7 @@ paths:
       - {$ref: "#/components/parameters/replace"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -248,6 +252,7 @@ paths:
       - {name: target, in: query, description: only this key of the receiver, schema: {type: string}}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -259,6 +264,7 @@ paths:
       - {name: schedule, in: query, required: true, schema: {type: string}}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Say what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -272,6 +278,7 @@ paths:
       - {$ref: "#/components/parameters/replace"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Say what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -283,6 +290,7 @@ paths:
       - {name: schedule, in: query, required: true, schema: {type: string}}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Say what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -294,6 +302,7 @@ paths:
       - {name: schedule, in: query, required: true, schema: {type: string}}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Say what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -306,6 +315,7 @@ paths:
       - {name: running, in: query, description: also interrupt running deliveries, schema: {type: boolean}}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Say what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -323,6 +333,7 @@ paths:
       - {name: reset, in: query, description: "delete what operators have set for the receiver, each key or the target", schema: {type: boolean}}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Say what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -337,6 +348,7 @@ paths:
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -350,6 +362,7 @@ paths:
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -364,6 +377,7 @@ paths:
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -379,6 +393,7 @@ paths:
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
+      - {$ref: "#/components/parameters/token"}
     get:
       summary: Count what this would change
       responses: {"200": {description: Nothing has changed, content: {application/json: {schema: {$ref: "#/components/schemas/web.Change"}}}}}
@@ -408,6 +423,7 @@ components:
     limit: {name: limit, in: query, description: "at most this many, oldest first", schema: {type: integer, minimum: 1}}
     dry_run: {name: dry_run, in: query, description: "a POST only counts, as a GET does", schema: {type: boolean}}
     set: {name: set, in: query, description: "from the dry run with the same parameters; send a long one in the body", schema: {type: string}}
+    token: {name: token, in: query, description: "from the dry run; a POST that repeats it changes nothing, and gets the first one's answer, or 409 while that isn't known", schema: {type: string}}
     first: {name: first, in: query, description: "with cause: its first", schema: {type: string}}
     last: {name: last, in: query, description: "with cause: its last", schema: {type: string}}
     example: {name: example, in: query, description: "with cause: its delivery_id, which identifies a cause with hidden parts", schema: {type: integer}}
@@ -2515,6 +2531,9 @@ components:
                   type: string
               text:
                   description: what will happen, or what has happened
+                  type: string
+              token:
+                  description: of a dry run; an action with this parameter happens at most once
                   type: string
               undo:
                   description: 'of a cancel: the parameter undo of the retry that reverses it'

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"net/http"
@@ -24,6 +25,7 @@ type changeData struct {
 	Count    int          `json:"count"`              // deliveries, events or incoming rows
 	DryRun   bool         `json:"dry_run"`            // nothing has changed
 	Set      string       `json:"set,omitempty"`      // of a dry run; an action with this parameter changes nothing else
+	Token    string       `json:"token,omitempty"`    // of a dry run; an action with this parameter happens at most once
 	Added    int          `json:"added,omitempty"`    // deliveries that a replay creates
 	Reopened int          `json:"reopened,omitempty"` // settled deliveries that a replay sends again
 	Note     string       `json:"note,omitempty"`     // what the selection leaves out
@@ -74,7 +76,7 @@ func (a action) views() []view {
 	preview := view{
 		method: http.MethodGet, path: "/" + a.name, name: "change", role: max(a.role, Operate),
 		action: &a, answer: (*request).change,
-		accepts: append([]parameter{reasonParam.orEmpty(), dryRunParam.once()}, a.accepts...),
+		accepts: append([]parameter{reasonParam.orEmpty(), dryRunParam.once(), tokenParam.once()}, a.accepts...),
 	}
 	confirm := preview
 	confirm.method = http.MethodPost
@@ -117,6 +119,30 @@ func (r *request) change() (any, error) {
 	case a.Set == nil:
 		a.Set = new(ops.Set)
 	}
+	if dryRun {
+		c, err := r.apply(ctx, a)
+		if err != nil {
+			return nil, err
+		}
+		c.Set, c.Token = a.Set.String(), rand.Text()
+		return c, nil
+	}
+	c, err := r.once(ctx, func() (*changeData, error) { return r.apply(ctx, a) })
+	switch {
+	case err != nil:
+		return nil, err
+	case r.api:
+		return c, nil
+	}
+	path, query := r.pageBefore()
+	if c.Undo != "" {
+		c.Text += "; you can undo this on the page Actions"
+	}
+	return notice{path, query, c.Text}, nil
+}
+
+// apply calls the action. If that stops after it has changed something, the error is part of the answer's text.
+func (r *request) apply(ctx context.Context, a ops.Action) (*changeData, error) {
 	c, err := r.view.action.do(ctx, r, a)
 	switch others := setParam.of(r).Len() - c.Count; {
 	case err != nil && c.Count == 0 && !c.Possible:
@@ -130,20 +156,8 @@ func (r *request) change() (any, error) {
 	if c.Note != "" {
 		c.Text += "; " + c.Note
 	}
-	c.Action = r.view.action.name
-	c.DryRun = dryRun
-	c.Fields = r.Form
-	if dryRun {
-		c.Set = a.Set.String()
-	}
-	if dryRun || r.api {
-		return &c, nil
-	}
-	path, query := r.pageBefore()
-	if c.Undo != "" {
-		c.Text += "; you can undo this on the page Actions"
-	}
-	return notice{path, query, c.Text}, nil
+	c.Action, c.DryRun, c.Fields = r.view.action.name, a.DryRun, r.Form
+	return &c, nil
 }
 
 // changeOf returns the answer for an action on a key or a schedule.
@@ -179,7 +193,7 @@ func returnPage(path string) (view, bool) {
 func hiddenFields(c *changeData, inputs []parameter) url.Values {
 	fields := maps.Clone(c.Fields)
 	maps.DeleteFunc(fields, func(name string, _ []string) bool {
-		return slices.Contains([]string{"reason", "for", "set", "dry_run"}, name) ||
+		return slices.Contains([]string{"reason", "for", "set", "token", "dry_run"}, name) ||
 			slices.ContainsFunc(inputs, func(p parameter) bool { return p.Name == name })
 	})
 	return fields

@@ -78,7 +78,8 @@ func TestListQuestionAndActionHaveOneSet(t *testing.T) {
 				fail(0, "")
 			}
 			if c.page != button {
-				b.shows(b.post("oscar", "api/"+c.action, question.confirmation()), 200, `"count":0`, "others no longer match")
+				onlySet := regexp.MustCompile(`&token=\w+`).ReplaceAllString(question.confirmation(), "")
+				b.shows(b.post("oscar", "api/"+c.action, onlySet), 200, `"count":0`, "others no longer match")
 			}
 		}
 	})

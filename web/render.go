@@ -198,7 +198,7 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		status = form.status()
 	}
 	if status == http.StatusBadRequest && p.Action != nil { // the user corrects the form
-		name, p.Data = r.view.name, &changeData{Action: p.Action.name, Fields: r.Form, Set: r.FormValue("set")}
+		name, p.Data = r.view.name, &changeData{Action: p.Action.name, Fields: r.Form, Set: r.FormValue("set"), Token: r.FormValue("token")}
 		if bad, ok := errors.AsType[badValue](err); ok && p.Action.hasInput(bad.field) {
 			p.Field, p.Error = bad.field, errorText(cmp.Or(bad.besideField, bad.error).Error(), r.typed())
 		}
