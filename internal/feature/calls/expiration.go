@@ -1,6 +1,7 @@
 package calls
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -31,35 +32,32 @@ func (e Expiry) MakeRoom(ctx context.Context) error {
 	return err
 }
 
-// PassOn is MakeRoom for a leader that has expired too. The first row that is still valid is about to expire, and on a busy
-// key it always would before its claim, so nothing would ever run. Its time therefore starts again, much as a message no
-// longer expires once RabbitMQ has handed it to a consumer.
+// PassOn is MakeRoom for a leader that has expired too. The first row that is still valid is about to expire. On a busy or
+// limited key, it always would before its own turn, so nothing would ever run. PassOn therefore marks it as if it had been in
+// a call, much as a message no longer expires once RabbitMQ has handed it to a consumer. It can't run in the leader's place,
+// because the key's order depends on the relay knowing which row is running.
 func (e Expiry) PassOn(ctx context.Context) error {
 	next, err := e.cancelPages(ctx)
-	if err != nil || next == nil || next.Event == nil || stored.Expiration(next.Event.Headers) == 0 {
+	if err != nil || next == nil || next.Event == nil || stored.Expiration(next.Event.Headers) == 0 || next.DueAt.After(e.Leader.ClaimedAt) {
 		return err
 	}
 	return inTransaction(ctx, e.Store, func(w writer) error {
-		_, err := w.change(w.sql.renew, []int64{next.ID})
+		_, err := w.change(w.sql.reserve, []int64{next.ID}, named.Args{"leader": e.Leader.ID})
 		return err
 	})
 }
 
-// cancelPages returns the first row that is left, or nil if it hasn't cancelled any.
-func (e Expiry) cancelPages(ctx context.Context) (next *waybill.Delivery, err error) {
+// cancelPages returns the first row that is left, or nil.
+func (e Expiry) cancelPages(ctx context.Context) (next *candidate, err error) {
 	if e.Leader.Target == "" { // such deliveries don't wait for each other
 		return nil, nil
 	}
 	g := gathering{store: e.Store, db: e.Store.Tables(), receiver: e.Receiver, leader: e.Leader}
-	began, after, hasCancelled := time.Now(), e.Leader.ID, false
-	var left []*waybill.Delivery
-	for len(left) < e.Receiver.MaxEvents {
+	began, after := time.Now(), e.Leader.ID
+	for left, bytes := 0, 0; left < e.Receiver.MaxEvents && bytes <= maxBytes; {
 		page, err := g.pageWithEvents(ctx, after)
-		if err != nil {
-			return nil, err
-		}
-		if len(page) == 0 {
-			break
+		if err != nil || len(page) == 0 {
+			return next, err
 		}
 		now := e.Leader.ClaimedAt.Add(time.Since(began)).Truncate(time.Microsecond)
 		var expired []*waybill.Delivery
@@ -68,21 +66,14 @@ func (e Expiry) cancelPages(ctx context.Context) (next *waybill.Delivery, err er
 				c.ClaimedBy, c.ClaimedAt = e.Leader.ClaimedBy, now
 				expired = append(expired, c.Delivery)
 			} else {
-				left = append(left, c.Delivery)
+				next, left, bytes = cmp.Or(next, &c), left+1, bytes+c.bytes
 			}
-		}
-		if len(expired) == 0 {
-			break
 		}
 		if err := e.cancel(ctx, expired); err != nil {
 			return nil, err
 		}
-		hasCancelled = true
 	}
-	if !hasCancelled || len(left) == 0 {
-		return nil, nil
-	}
-	return left[0], nil
+	return next, nil
 }
 
 // pageWithEvents returns the next rows behind the leader. The event of a row is nil if it is missing.
@@ -114,6 +105,9 @@ func (c candidate) hasExpired(now time.Time) bool {
 
 // cancel claims and acknowledges rows in one transaction. It leaves out those that another session has locked or changed.
 func (e Expiry) cancel(ctx context.Context, expired []*waybill.Delivery) error {
+	if len(expired) == 0 {
+		return nil
+	}
 	var rows []int64
 	for _, d := range expired {
 		rows = append(rows, d.ID)
@@ -141,7 +135,8 @@ func (e Expiry) cancel(ctx context.Context, expired []*waybill.Delivery) error {
 	return err
 }
 
-// WasInCall reports whether a delivery has shared a call with others, which doesn't always count as an attempt.
+// WasInCall reports whether a delivery has shared a call with others, which doesn't always count as an attempt, or
+// whether PassOn has chosen it.
 func WasInCall(ctx context.Context, st store.Store, delivery int64) (bool, error) {
 	db := st.Tables()
 	found, err := sqldb.Find(ctx, db.Planned(), "read the delivery's last call", scan.One[int64], feature.SQL(db).marked,

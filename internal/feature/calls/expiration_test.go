@@ -2,6 +2,7 @@ package calls_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -90,8 +91,8 @@ func TestReceiverCatchesUpWithExpiringMessages(t *testing.T) {
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		b := setup(t, db, waybill.Options{Flow: ordered()}, func(ctx context.Context, _ string, _ int) error {
 			deliveries := waybill.DeliveriesFrom(ctx)
-			for _, d := range deliveries {
-				if age := deliveries[0].ClaimedAt.Sub(d.DueAt); age >= 10*time.Second {
+			for _, d := range deliveries[1:] {
+				if age := deliveries[0].ClaimedAt.Sub(d.Event.RecordedAt); age >= 10*time.Second {
 					t.Errorf("delivery %d has run after %s", d.ID, age)
 				}
 			}
@@ -115,5 +116,63 @@ func TestReceiverCatchesUpWithExpiringMessages(t *testing.T) {
 		if !caughtUp || queue.messages.Load() > 12 {
 			t.Errorf("%d messages in the queue have left the deliveries as %s", queue.messages.Load(), states)
 		}
+	})
+}
+
+// Each turn comes later than a message lasts.
+func TestARateLimitedReceiverStillRuns(t *testing.T) {
+	t.Parallel()
+	for size, want := range map[int][2]string{1: {"b", "c0 c0 s1 p0 p0 p0"}, 100: {"bde", "c0 c0 s1 c0 s1 s1"}} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			t.Parallel()
+			stores.Each(t, func(t *testing.T, db *stores.Database) {
+				flow := &waybill.Flow{Key: byKey, Ordered: true, Limit: waybill.Limit{Rate: 2, Per: time.Minute, Burst: 1}}
+				b := setup(t, db, waybill.Options{Flow: flow, MaxEvents: size}, nil)
+				b.fireExpiring("aa")
+				time.Sleep(11 * time.Second)
+				b.fireExpiring("bc")
+				b.start(bridge.Options{})
+				time.Sleep(27 * time.Second)
+				b.fireExpiring("de")
+				time.Sleep(15 * time.Second)
+				b.expect(want[0], want[1])
+			})
+		})
+	}
+}
+
+func TestACallAfterExpiredMessagesKeepsItsOrderWhenItFails(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, db, waybill.Options{Flow: ordered()}, atFirst(waybill.RetryAfter(time.Minute)))
+		b.fireExpiring("xy")
+		time.Sleep(11 * time.Second)
+		b.fireExpiring("abcd")
+		b.start(bridge.Options{})
+		time.Sleep(5 * time.Second)
+		b.fire("e")
+		time.Sleep(5 * time.Minute)
+		b.expect("abcd ab cd e", "c0 c0 s1 s1 s1 s1 s1")
+		var expired, cancelled int64
+		for _, tally := range must(b.store.Tallies(t.Context(), time.Time{})) {
+			expired, cancelled = expired+tally.ExpiredDeliveries, cancelled+tally.Cancelled+tally.Withdrawn
+		}
+		if expired != 2 || cancelled != 0 {
+			t.Errorf("the status counts %d expired and %d cancelled deliveries", expired, cancelled)
+		}
+	})
+}
+
+func TestAnExpiredMessageFarBehindDoesNotShortenACall(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b, page := setup(t, db, waybill.Options{Flow: ordered(), MaxEvents: 500}, nil), strings.Repeat("a", 260)
+		b.fire(page)
+		b.fireExpiring("x")
+		b.fire("b")
+		time.Sleep(11 * time.Second)
+		b.start(bridge.Options{})
+		time.Sleep(9 * time.Second)
+		b.expect(page+"b", strings.Repeat("s1 ", len(page))+"c0 s1")
 	})
 }

@@ -18,7 +18,7 @@ type statements struct {
 
 	// These change some of @rows, and return their ids.
 	mark, claim, tried, setKey          sqldb.Operation
-	claimUntried, renew                 sqldb.Operation
+	claimUntried, reserve               sqldb.Operation
 	limit, limitNext, stepAside, rejoin sqldb.Operation
 	succeed                             sqldb.Operation `sql:"optional"` // claim and ack in one
 }
@@ -97,10 +97,12 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
        starts = starts + CASE WHEN @is_attempt OR `+endsCancelled+` THEN 1 ELSE 0 END`,
 			stillFollows+` AND (@has_outcome OR cancelled_at IS NOT NULL)`, sqldb.AwaitLocked),
 
-		claimUntried: d.update(`status = 'claimed', claimed_by = @worker, claimed_at = @claimed_at, lease_expires_at = @claimed_at`,
-			`status <> 'claimed' AND claimed_at IS NULL AND leader_id IS NULL`, sqldb.SkipLocked),
+		// Without enqueued_at, the samples would count an expiry again, as an operator's cancel.
+		claimUntried: d.update(`status = 'claimed', claimed_by = @worker, claimed_at = @claimed_at, enqueued_at = @claimed_at,
+       lease_expires_at = @claimed_at`, `status <> 'claimed' AND claimed_at IS NULL AND leader_id IS NULL`, sqldb.SkipLocked),
 
-		renew: d.update(`due_at = `+d.now, `status <> 'claimed' AND due_at < `+d.now, sqldb.SkipLocked),
+		// Without the time of a claim, this mark doesn't make the row a follower.
+		reserve: d.update(`leader_id = @leader`, `status <> 'claimed' AND leader_id IS NULL`, sqldb.SkipLocked),
 
 		succeed: d.succeed,
 
