@@ -1,7 +1,6 @@
 package web
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -43,20 +42,20 @@ func FromFile(path string) (func(*http.Request) (User, bool), error) {
 		return nil, err
 	}
 	l := &login{accounts: map[string]account{}, lock: make(chan struct{}, 1)}
-	var firstWrong error
+	var wrong []error
 	var refused []string
-	err = textfile.RawLines(bytes.NewReader(text), path, maxUsersFile, func(number int, raw []byte) error {
-		if line := parse.Trim(string(raw)); line != "" && line[0] != '#' {
-			if name, err := l.add(line); err != nil {
-				firstWrong, refused = cmp.Or(firstWrong, fmt.Errorf("%s:%d: %w", path, number, err)), append(refused, name)
-			}
+	for i, line := range strings.Split(string(text), "\n") {
+		if line = parse.Trim(line); line == "" || (line[0] == '#' && !strings.Contains(line, "\r")) {
+			continue
 		}
-		return nil
-	})
+		if name, err := l.add(line); err != nil {
+			wrong, refused = append(wrong, &textfile.Error{Name: path, Line: i + 1, Err: err}), append(refused, name)
+		}
+	}
 	for _, name := range refused {
 		delete(l.accounts, name)
 	}
-	if err = cmp.Or(firstWrong, err); len(l.accounts) == 0 {
+	if err = errors.Join(wrong[:min(len(wrong), maxWrongLines)]...); len(l.accounts) == 0 {
 		return nil, cmp.Or(err, fmt.Errorf("%s has no users: add a line such as ann:operate:$2y$10$…", path))
 	}
 	return l.who, err
@@ -64,6 +63,9 @@ func FromFile(path string) (func(*http.Request) (User, bool), error) {
 
 // maxUsersFile is enough for 100,000 users.
 const maxUsersFile = 16 << 20
+
+// maxWrongLines keeps the error short if the path leads to another kind of file.
+const maxWrongLines = 20
 
 type account struct {
 	User
@@ -87,7 +89,12 @@ func (l *login) add(line string) (name string, err error) {
 	for i := range fields {
 		fields[i] = parse.Unquote(fields[i])
 	}
-	if len(fields) != 3 || fields[0] == "" {
+	switch {
+	case strings.Contains(line, "\x00"):
+		return fields[0], errors.New("the line has a NUL byte: save the file as UTF-8")
+	case strings.Contains(line, "\r"):
+		return fields[0], errors.New("the line ends with only a carriage return: save the file with LF or CRLF")
+	case len(fields) != 3 || fields[0] == "":
 		return fields[0], errors.New("write name:role:hash")
 	}
 	role, payloads := strings.CutSuffix(strings.ToLower(strings.ReplaceAll(fields[1], " ", "")), "+payloads")

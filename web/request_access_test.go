@@ -170,3 +170,21 @@ func TestFromHeaderNeedsTheHeader(t *testing.T) {
 		t.Error("a request without the header is accepted")
 	}
 }
+
+func TestAWrongLineOnlyLocksOutItsUser(t *testing.T) {
+	t.Parallel()
+	hash := hashOf(t, "secret")
+	for _, line := range []string{"ann:raed:" + hash, "ann\x00:read:" + hash, "ann:read:" + hash + "\r# old"} {
+		who, err := FromFile(usersFile(t, line+"\nbob:read:"+hash+"\ncarl"))
+		if who == nil || err == nil || !strings.Contains(err.Error(), "users:1: ") || !strings.Contains(err.Error(), "users:3: ") {
+			t.Fatalf("%q: %v", line, err)
+		}
+		for _, name := range []string{"ann", "bob"} {
+			request := httptest.NewRequest("GET", "/", nil)
+			request.SetBasicAuth(name, "secret")
+			if _, known := who(request); known != (name == "bob") {
+				t.Errorf("%q: %s can log in: %t", line, name, known)
+			}
+		}
+	}
+}
