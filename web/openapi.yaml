@@ -423,7 +423,7 @@ components:
     limit: {name: limit, in: query, description: "at most this many, oldest first", schema: {type: integer, minimum: 1}}
     dry_run: {name: dry_run, in: query, description: "a POST only counts, as a GET does", schema: {type: boolean}}
     set: {name: set, in: query, description: "from the dry run with the same parameters; send a long one in the body", schema: {type: string}}
-    token: {name: token, in: query, description: "from the dry run; a POST that repeats it changes nothing, and gets the first one's answer, or 409 while that isn't known", schema: {type: string}}
+    token: {name: token, in: query, description: "from the dry run; a POST that repeats it changes nothing, and gets the first one's answer, or 409 if that isn't known or was for other parameters", schema: {type: string}}
     first: {name: first, in: query, description: "with cause: its first", schema: {type: string}}
     last: {name: last, in: query, description: "with cause: its last", schema: {type: string}}
     example: {name: example, in: query, description: "with cause: its delivery_id, which identifies a cause with hidden parts", schema: {type: integer}}

@@ -32,6 +32,7 @@ const (
 
 // firstAnswer is the result of the request that has used a token.
 type firstAnswer struct {
+	Form   string      `json:"form"` // the digest of its parameters
 	Change *changeData `json:"change,omitempty"`
 	Status int         `json:"status,omitempty"`
 	Error  string      `json:"error,omitempty"`
@@ -44,6 +45,7 @@ func (r *request) once(ctx context.Context, do func() (*changeData, error)) (*ch
 	}
 	// Another user may not be allowed to see the answer.
 	key := confirmationEvent + " " + digest(fmt.Sprintf("%q %q %q", r.User.Name, r.view.action.name, tokenParam.of(r)))
+	form := digest(r.Form.Encode())
 	r.Form.Set(tokenParam.name, rand.Text()) // for the form that follows a refusal
 	fire := func(dedupeKey string, answer firstAnswer) ([]int64, error) {
 		payload, _ := json.Marshal(answer) // cannot fail on text and numbers
@@ -53,12 +55,12 @@ func (r *request) once(ctx context.Context, do func() (*changeData, error)) (*ch
 	}
 	switch ids, err := fire(key, firstAnswer{}); {
 	case errors.Is(err, waybill.ErrDuplicate) && len(ids) == 1:
-		return r.awaitAnswer(ctx, store.EventFilter{Name: confirmationEvent, CorrelationID: key, After: ids[0], Limit: 1})
+		return r.awaitAnswer(ctx, form, store.EventFilter{Name: confirmationEvent, CorrelationID: key, After: ids[0], Limit: 1})
 	case err != nil:
 		return nil, fmt.Errorf("record the confirmation: %w", err)
 	}
 	change, err := do()
-	answer := firstAnswer{Change: change}
+	answer := firstAnswer{Form: form, Change: change}
 	if err != nil {
 		answer.Status, answer.Error = statusOf(err), err.Error()
 	}
@@ -68,7 +70,7 @@ func (r *request) once(ctx context.Context, do func() (*changeData, error)) (*ch
 	return change, err
 }
 
-func (r *request) awaitAnswer(ctx context.Context, filter store.EventFilter) (*changeData, error) {
+func (r *request) awaitAnswer(ctx context.Context, form string, filter store.EventFilter) (*changeData, error) {
 	for end := time.Now().Add(answerWait); time.Now().Before(end) && r.Context().Err() == nil; clock.Sleep(r.Context(), answerPoll) {
 		found, err := r.unconcealed.Events(ctx, filter)
 		if err != nil {
@@ -81,11 +83,22 @@ func (r *request) awaitAnswer(ctx context.Context, filter store.EventFilter) (*c
 		if json.Unmarshal(found[0].Payload, &answer) != nil { // a prune has deleted the payload
 			break
 		}
-		if answer.Change == nil {
-			return nil, fail(answer.Status, "%s", answer.Error)
-		}
-		return answer.Change, nil
+		return answer.repeated(form, found[0].RecordedAt)
 	}
 	return nil, fail(http.StatusConflict, "this was already confirmed, so it wasn't repeated: it may still be running, "+
 		"and the page Actions shows what it has changed")
+}
+
+// repeated says when the answer was given, because the store may look different by now.
+func (a firstAnswer) repeated(form string, at time.Time) (*changeData, error) {
+	const again = "to try again, start with a new preview"
+	confirmed := "this preview was confirmed at " + at.UTC().Format(time.DateTime) + " UTC"
+	switch {
+	case a.Form != form:
+		return nil, fail(http.StatusConflict, "%s with other values, so nothing has changed now: %s", confirmed, again)
+	case a.Change == nil:
+		return nil, fail(a.Status, "%s, and failed then (%s): %s", confirmed, a.Error, again)
+	}
+	a.Change.Text += "; that was the result when " + confirmed + ", and it wasn't repeated"
+	return a.Change, nil
 }

@@ -25,7 +25,7 @@ func TestADoubleClickRunsAScheduleOnce(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			second := b.post("oscar", "run_schedule", form)
 			time.Sleep(10 * time.Second)
-			if first.status != http.StatusSeeOther || second.header.Get("Location") != first.header.Get("Location") || runs.Load() != want {
+			if first.status != http.StatusSeeOther || !strings.HasPrefix(second.header.Get("Location"), first.header.Get("Location")) || runs.Load() != want {
 				t.Fatalf("%d runs, want %d; the answers lead to %q and %q",
 					runs.Load(), want, first.header.Get("Location"), second.header.Get("Location"))
 			}
@@ -98,5 +98,18 @@ func TestARepeatSaysIfTheFirstAnswerIsUnknown(t *testing.T) {
 		if cancelled := b.deliveries(store.Filter{Status: waybill.Cancelled}); len(cancelled) != 1 {
 			t.Errorf("%d deliveries are cancelled", len(cancelled))
 		}
+	})
+}
+
+func TestAnOldAnswerDoesNotPassForANewOne(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(1, order)
+		const form = "receiver=crm.notify&reason=test&token=7&for="
+		b.lacks(b.post("oscar", "api/pause", form+"1h"), "confirmed")
+		b.shows(b.post("oscar", "api/pause", form+"1h"), http.StatusOK, "is paused", "wasn't repeated")
+		b.shows(b.post("oscar", "api/pause", form+"5h"), http.StatusConflict, "with other values")
+
+		b.shows(b.post("oscar", "api/cancel", "id=99&reason=test&token=8"), http.StatusNotFound)
+		b.shows(b.post("oscar", "api/cancel", "id=99&reason=test&token=8"), http.StatusNotFound, "failed then", "a new preview")
 	})
 }
