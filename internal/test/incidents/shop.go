@@ -64,7 +64,14 @@ var quiet = slog.New(slog.DiscardHandler)
 // Begin returns a new shop in which the incident has happened.
 func (i Incident) Begin(t *testing.T, setup Setup) *Shop {
 	t.Helper()
-	return i.beginIn(t, &Shop{}, setup)
+	minute := time.Now().Truncate(time.Minute)
+	s := i.beginIn(t, &Shop{}, setup)
+	// An incident's past is relative to the present. If a new minute has begun halfway, its tally has an empty one, which
+	// changes the rates. The second try starts at the beginning of that minute.
+	if i.ownServer == "" && time.Since(minute) >= time.Minute {
+		s = i.beginIn(t, &Shop{}, setup)
+	}
+	return s
 }
 
 func (i Incident) beginIn(t *testing.T, s *Shop, setup Setup) *Shop {
