@@ -42,7 +42,8 @@ func (e Expiry) PassOn(ctx context.Context) error {
 		return err
 	}
 	return inTransaction(ctx, e.Store, func(w writer) error {
-		_, err := w.change(w.sql.reserve, []int64{next.ID}, named.Args{"leader": e.Leader.ID})
+		earlier := e.Leader.ClaimedAt.Add(-time.Microsecond) // with the leader's own claim, the row would be a follower
+		_, err := w.change(w.sql.reserve, []int64{next.ID}, named.Args{"leader": e.Leader.ID, "leader_claimed_at": earlier})
 		return err
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/test/stores"
+	"github.com/waybill-go/waybill/store"
 )
 
 // fireExpiring fires events as an Inbox does for messages that expire after 10 seconds.
@@ -174,5 +175,22 @@ func TestAnExpiredMessageFarBehindDoesNotShortenACall(t *testing.T) {
 		b.start(bridge.Options{})
 		time.Sleep(9 * time.Second)
 		b.expect(page+"b", strings.Repeat("s1 ", len(page))+"c0 s1")
+	})
+}
+
+func TestTheMessageThatKeepsItsPlaceCanBeCancelled(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b := setup(t, db, waybill.Options{Flow: &waybill.Flow{Limit: waybill.Limit{Rate: 1, Per: time.Hour, Burst: 1}}}, nil)
+		b.fireExpiring("aa")
+		time.Sleep(11 * time.Second)
+		b.fireExpiring("bc")
+		b.start(bridge.Options{})
+		time.Sleep(5 * time.Second)
+		b.expect("", "c0 c0 p0 p0")
+		if _, _, err := b.store.Cancel(t.Context(), store.Filter{Receiver: "index"}); err != nil {
+			t.Fatal(err)
+		}
+		b.expect("", "c0 c0 c0 c0")
 	})
 }

@@ -101,8 +101,7 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 		claimUntried: d.update(`status = 'claimed', claimed_by = @worker, claimed_at = @claimed_at, enqueued_at = @claimed_at,
        lease_expires_at = @claimed_at`, `status <> 'claimed' AND claimed_at IS NULL AND leader_id IS NULL`, sqldb.SkipLocked),
 
-		// Without the time of a claim, this mark doesn't make the row a follower.
-		reserve: d.update(`leader_id = @leader`, `status <> 'claimed' AND leader_id IS NULL`, sqldb.SkipLocked),
+		reserve: d.update(`leader_id = @leader, leader_claimed_at = @leader_claimed_at`, `status <> 'claimed' AND leader_id IS NULL`, sqldb.SkipLocked),
 
 		succeed: d.succeed,
 
