@@ -35,7 +35,7 @@ func TestOutboxStartsBeforeMigration(t *testing.T) {
 	db, err := sql.Open("postgres", url)
 	check(err)
 	defer db.Close()
-	st, err := postgres.NewFromURL(url, waybill.NewRegistry("shop"))
+	st, err := postgres.NewFromURL(url, waybill.NewRegistry("shop"), postgres.Options{Timeout: 2 * time.Minute})
 	check(err)
 	defer st.Close()
 	logger, log := logtest.New()
