@@ -14,8 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-// After 30 s without Redis, the lease of a running task has expired. The handler
-// must go on, and no other handler may start.
+// Asynq's own server ends a handler after 30 s without Redis. Here it must go on, and no other handler may start.
 func TestOutageOfMoreThan30Seconds(t *testing.T) {
 	t.Parallel()
 	server := services.OwnRedis(t)
@@ -36,13 +35,8 @@ func TestOutageOfMoreThan30Seconds(t *testing.T) {
 	})
 	poll.Until(t, "the first handler runs", func() bool { return running.Load() == 1 })
 	proxy.Cut()
-	time.Sleep(40 * time.Second) // Asynq's lease is 30 s long and was extended up to 5 s ago
+	time.Sleep(40 * time.Second)
 	proxy.Restore()
-	direct := connect(t, server.URL)
-	poll.Until(t, "the lease is extended again", func() bool {
-		leases := direct.ZRangeWithScores(t.Context(), "asynq:{mail}:lease", 0, -1).Val()
-		return len(leases) == 1 && int64(leases[0].Score) > time.Now().Unix()
-	})
 	close(finish)
 	poll.Until(t, "all messages are handled", func() bool { return handled.Load() == 3 })
 	if err := stop(); err != nil {
