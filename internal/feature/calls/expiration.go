@@ -16,7 +16,7 @@ import (
 // A message from an Inbox can expire before its first call. If each such row needed its own claim, a receiver that had fallen
 // behind once would never catch up. So the worker that has a key's leader cancels the expired rows behind it, page by page.
 
-// Expiry cancels the rows behind a leader whose messages have expired.
+// Expiry cancels the expired messages that are waiting behind a leader.
 type Expiry struct {
 	Store    store.Store
 	Receiver *waybill.Receiver
@@ -26,7 +26,7 @@ type Expiry struct {
 	Recorded func(*waybill.Delivery, store.Ack)
 }
 
-// MakeRoom cancels expired rows until enough others for a call are left in front.
+// MakeRoom cancels expired rows until it has seen enough valid ones to fill a call.
 func (e Expiry) MakeRoom(ctx context.Context) error {
 	_, err := e.cancelPages(ctx)
 	return err
