@@ -26,7 +26,7 @@ func TestBatchWaitsForExpiredMembers(t *testing.T) {
 		b.equal("blocked batches", must(ops.Status(b.Context(), st, nil))(b).BlockedBatches, 2)
 
 		b.repair()
-		b.equal("retried", must(ops.Retry(b.Context(), st, store.Filter{Batch: retried}, byAnn))(b), 3)
+		b.equal("retried", must(retriedOnly(ops.Retry(b.Context(), st, store.Filter{Batch: retried}, byAnn)))(b), 3)
 		if _, _, err := ops.Cancel(b.Context(), st, store.Filter{Batch: dismissed, Status: waybill.Failed}, byAnn); err != nil {
 			b.Fatal(err)
 		}
@@ -47,7 +47,7 @@ func TestExpiredMemberDoesNotBlockItsOrderedKey(t *testing.T) {
 		b.runWith(st, bridge.Options{RelayHooks: busy})
 		b.after(8*time.Second, "fresh 1/0/0")
 
-		b.equal("retried", must(ops.Retry(b.Context(), st, store.Filter{Batch: stale}, byAnn))(b), 1)
+		b.equal("retried", must(retriedOnly(ops.Retry(b.Context(), st, store.Filter{Batch: stale}, byAnn)))(b), 1)
 		b.after(4*time.Second, "fresh 1/0/0", "stale 1/0/0")
 	})
 }

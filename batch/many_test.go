@@ -143,7 +143,7 @@ func TestARetriedMemberAddsToItsBatchFromTheMiddleOfACall(t *testing.T) {
 		id, _ = b.start(st, album{"a"}, batch.Options{}, listing{"a"})
 		b.after(5*time.Second, "a 0/1/0")
 		stop()
-		if _, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "import", Status: waybill.Failed}, byAnn); err != nil {
+		if _, _, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "import", Status: waybill.Failed}, byAnn); err != nil {
 			t.Fatal(err)
 		}
 		b.run(st)

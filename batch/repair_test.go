@@ -15,7 +15,7 @@ import (
 
 func (b *testBundle) retries(st store.Store, filter store.Filter, want int) {
 	b.Helper()
-	b.equal("retried", must(ops.Retry(b.Context(), st, filter, byAnn))(b), want)
+	b.equal("retried", must(retriedOnly(ops.Retry(b.Context(), st, filter, byAnn)))(b), want)
 }
 
 // Each part fires the next one in another way, and the last one needs to belong to the batch too.

@@ -187,7 +187,7 @@ func (s *site) causeTrouble(load traffic) {
 		clock.Sleep(s.ctx, tr.lasts/time.Duration(tr.badEvents))
 	}
 	s.sleepUntil(tr.during().to + pairTimeout + time.Second) // for the outcomes of the last bad runs
-	_, err := ops.Retry(s.ctx, s.app, store.Filter{Status: waybill.Failed, Limit: 1000}, operator)
+	_, _, err := ops.Retry(s.ctx, s.app, store.Filter{Status: waybill.Failed, Limit: 1000}, operator)
 	s.check(err)
 }
 

@@ -278,7 +278,7 @@ func (w *world) resume(lane, receiver string) {
 // retry retries the failed deliveries of a party. The zero party selects all.
 func (w *world) retry(p party) {
 	filter := store.Filter{Receiver: p.receiver, Target: p.key, Status: waybill.Failed, Limit: 1000}
-	_, err := ops.Retry(w.t.Context(), w.store, filter, operator)
+	_, _, err := ops.Retry(w.t.Context(), w.store, filter, operator)
 	w.must(err)
 }
 

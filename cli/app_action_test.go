@@ -241,3 +241,16 @@ exit status 1
 `)
 	})
 }
+
+func TestACancelSaysHowMuchOfItCanBeUndone(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		b := setupFailed(t, 2)
+		if got := b.succeeds("cancel", "1", "2", "3"); !strings.Contains(got.err, "to undo this for 1 of the 3: ") {
+			t.Errorf("a cancel of one pending and two failed deliveries prints %+v", got)
+		}
+		if got := b.succeeds("cancel", "4"); !strings.Contains(got.err, "to undo this: ") {
+			t.Errorf("a cancel of a pending delivery prints %+v", got)
+		}
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/store"
 )
 
 func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {
@@ -19,13 +20,15 @@ func TestAdviceWorksInAShellForAnyQueueName(t *testing.T) {
 		b := setupTasks(t, queue, "second")
 		key := stored.AsynqOutbox(queue)
 		status := b.succeeds("status").out
-		if !strings.Contains(status, command.RetryFailed(key)) || !regexp.MustCompile(`\n  resize +- +0 +0 +0 +1\n`).MatchString(status) {
+		if !strings.Contains(status, "retry"+command.ReceiverFlag(key)) || !regexp.MustCompile(`\n  resize +- +0 +0 +0 +1\n`).MatchString(status) {
 			t.Errorf("the status lacks the advice or the task type:\n%s", status)
 		}
 		for _, line := range []string{
-			command.List(waybill.Failed, key), command.ListKey(key, ""), command.ListKey(key, queue), command.Limits(key),
-			command.LimitEachKey(key, 2), command.PauseWhileDown(key), command.Resume("asynq-bulk", key),
-			command.RetryKeyNow(key, queue), command.RetryFailed(key), command.DismissAll(key),
+			command.Limits(key), command.LimitEachKey(key, 2),
+			command.List(store.Filter{Status: waybill.Failed, Receiver: key, Target: queue}).String(),
+			command.Action{Verb: command.ToPause, Filter: command.To(key), Reason: "it is down"}.String(),
+			command.Resume("asynq-bulk", key).String(), command.RetryNow(key, queue).String(),
+			command.Retry(command.To(key)).String(), command.Dismiss(command.To(key)).String(),
 		} {
 			words, err := exec.Command("sh", "-c", `bridge() { printf '%s\n' "$@"; }; `+line).Output()
 			if err != nil {

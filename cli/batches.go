@@ -125,9 +125,9 @@ func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 			fmt.Fprintln(out, printable(b.RetryWarning))
 		}
 		fmt.Fprintln(out, "  errors: ", a.named(command.BatchErrors(b.ID)))
-		fmt.Fprintln(out, "  list:   ", a.named(command.ListBatchFailures(b.ID)))
-		fmt.Fprintln(out, "  retry:  ", a.named(command.RetryBatch(b.ID)))
-		fmt.Fprintln(out, "  dismiss:", a.named(command.DismissBatch(b.ID)))
+		fmt.Fprintln(out, "  list:   ", a.named(command.List(store.Filter{Batch: b.ID, Status: waybill.Failed}).String()))
+		fmt.Fprintln(out, "  retry:  ", a.named(command.Retry(store.Filter{Batch: b.ID}).String()))
+		fmt.Fprintln(out, "  dismiss:", a.named(command.Dismiss(store.Filter{Batch: b.ID}).String()))
 	} else if b.Failed > 0 && b.MembersUnknown {
 		fmt.Fprintln(out, "\nits members are no longer known, so look for its failures among all failed deliveries")
 	} else if b.Failed > 0 && len(b.NestedFailures) == 0 {
@@ -141,7 +141,7 @@ func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 		fmt.Fprintln(out, "there are more:", a.named(command.Batches), "--parent", b.ID, "--after", b.Nested[len(b.Nested)-1].ID)
 	}
 	if len(b.NestedFailures) > 0 {
-		fmt.Fprintln(out, "\nto retry the failures of all nested batches that weren't cancelled:", a.named(command.RetryBatch(b.ID)))
+		fmt.Fprintln(out, "\nto retry the failures of all nested batches that weren't cancelled:", a.named(command.Retry(store.Filter{Batch: b.ID}).String()))
 	}
 	for _, nested := range b.NestedFailures {
 		fmt.Fprintf(out, "nested batch %d still has %s: %s\n", nested.Batch,

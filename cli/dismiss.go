@@ -1,20 +1,18 @@
 package cli
 
 import (
-	"context"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/ops"
-	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/selection"
 )
 
 func (a *app) dismissCommand() *cobra.Command {
 	c := action{done: "dismissed"}
-	var receiver, event string
-	var always bool
+	asked := command.Action{Verb: command.ToDismiss}
 	cmd := &cobra.Command{
 		Use:   "dismiss unmatched | dismiss removed | dismiss came_back",
 		Short: "Dismiss a problem about events that a receiver didn't get",
@@ -33,30 +31,25 @@ To deliver the events, use the command that the status prints. To dismiss failed
 			if len(args) != 1 || !slices.Contains(cmd.ValidArgs, args[0]) {
 				return usagef("name the kind of problem: %s", strings.Join(cmd.ValidArgs, ", "))
 			}
-			if args[0] != "unmatched" && (event != "" || always) {
+			if asked.Kind = args[0]; asked.Kind != "unmatched" && (asked.EventName != "" || asked.Always) {
 				return usagef("--event-name and --always are only for unmatched: remove them")
 			}
-			return a.withStore(cmd, func(st store.Store) error {
+			return a.withChange(cmd, nil, asked, func(change *selection.Change) error {
 				c.question = func(events string) string {
-					if args[0] == "came_back" {
+					if asked.Kind == "came_back" {
 						return "the gaps of " + events + " receivers will not be reported any more"
 					}
-					return events + " events" + ofReceiver(receiver) + " will not be reported any more"
+					return events + " events" + ofReceiver(asked.Receiver) + " will not be reported any more"
 				}
-				c.change = func(ctx context.Context, _ int, action ops.Action) (int, error) {
-					if (event != "" || always) && receiver == "" {
-						return ops.DismissUnmatched(ctx, st, event, always, action)
-					}
-					return ops.Dismiss(ctx, st, args[0], receiver, action)
-				}
+				c.change = applying(change, new(selection.Result))
 				_, err := c.run(cmd)
 				return err
 			})
 		},
 	}
-	cmd.Flags().Func("receiver", "only events for this `receiver`", once(&receiver))
-	cmd.Flags().Func("event-name", "only unmatched events with this `name` or pattern", once(&event))
-	cmd.Flags().BoolVar(&always, "always", false, "also ignore future events with that name")
+	cmd.Flags().Func("receiver", "only events for this `receiver`", once(&asked.Receiver))
+	cmd.Flags().Func("event-name", "only unmatched events with this `name` or pattern", once(&asked.EventName))
+	addOptionFlags(cmd.Flags(), &asked)
 	c.addQuestionFlags(cmd, "events")
 	return cmd
 }

@@ -21,7 +21,7 @@ import (
 )
 
 func (a *app) errorsCommand() *cobra.Command {
-	var since time.Time
+	var since, until time.Time
 	var receiver string
 	var batch int64
 	cmd := a.look(&cobra.Command{
@@ -41,8 +41,8 @@ FAILED counts the deliveries that have failed for good. For an Outbox, TYPE list
 the tasks or messages that had the error.`,
 		Example: "  bridge errors --since 06:33",
 	}, func(cmd *cobra.Command, st store.Store) error {
-		if batch != 0 && !since.IsZero() {
-			return usagef("--batch shows failures of any age: remove --since")
+		if batch != 0 && !cmp.Or(since, until).IsZero() {
+			return usagef("--batch shows failures of any age: remove --since and --until")
 		}
 		now, err := st.Now(cmd.Context())
 		if err != nil {
@@ -51,9 +51,12 @@ the tasks or messages that had the error.`,
 		var causes []ops.Cause
 		var none string
 		if batch == 0 {
-			since = cmp.Or(since, now.Add(-time.Hour))
+			since = cmp.Or(since, cmp.Or(until, now).Add(-time.Hour))
 			none = fmt.Sprintf("no attempt has failed since %s UTC", phrase.Clock(since, now))
-			causes, err = ops.Errors(cmd.Context(), st, since)
+			if !until.IsZero() {
+				none = fmt.Sprintf("none of the newest 100,000 attempts failed from %s to %s UTC", phrase.Clock(since, now), phrase.Clock(until, now))
+			}
+			causes, err = ops.ErrorsBetween(cmd.Context(), st, since, until)
 		} else if err = a.noteNestedFailures(cmd, st, store.Filter{Batch: batch}); err == nil {
 			none = fmt.Sprintf("no matching delivery of batch %d is still failed", batch)
 			causes, err = ops.BatchErrors(cmd.Context(), st, batch)
@@ -85,6 +88,7 @@ the tasks or messages that had the error.`,
 	})
 	cmd.Flags().Func("since", "only attempts that ended since this `time`, as in 90m, 2d or 06:33 (UTC) (default 1h)",
 		sinceTime(&since))
+	cmd.Flags().Func("until", "only attempts that ended by this `time`", sinceTime(&until))
 	cmd.Flags().Func("receiver", "only attempts of this `receiver`", once(&receiver))
 	cmd.Flags().Func("batch", "group the failed deliveries of the batch with this `id` (the newest 10,000)", batchID(&batch))
 	return cmd

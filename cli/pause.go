@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/selection"
@@ -126,20 +127,24 @@ func (s pauseSubject) pause(
 	if err := checkPauseReason(action); err != nil {
 		return ops.Effect{}, err
 	}
-	if s.target != "" {
-		return ops.PauseKey(ctx, st, s.receiver, s.target, length, action)
-	}
 	now, err := st.Now(ctx)
 	if err != nil {
 		return ops.Effect{}, err
 	}
-	pause, effect, err := selection.Pause(ctx, st, s.lane, s.receiver, length, action)
-	if effect.Changed && action.DryRun {
-		effect.Text = targetText(s.lane, s.receiver) + " would be paused"
-	} else if effect.Changed {
-		effect.Text = pauseText(pause, now)
+	did, err := s.apply(ctx, st, command.Action{Verb: command.ToPause, For: length}, action)
+	switch {
+	case s.target != "" || !did.Effect.Changed:
+	case action.DryRun:
+		did.Effect.Text = targetText(s.lane, s.receiver) + " would be paused"
+	default:
+		did.Effect.Text = pauseText(did.Pause, now)
 	}
-	return effect, err
+	return did.Effect, err
+}
+
+func (s pauseSubject) apply(ctx context.Context, st store.Store, asked command.Action, how ops.Action) (selection.Result, error) {
+	asked.Lane, asked.Receiver, asked.Target = s.lane, s.receiver, s.target
+	return selection.Apply(ctx, st, asked, how)
 }
 
 // stillRunning has a warning for each paused receiver with runs, because a pause does not end them.

@@ -188,19 +188,38 @@ func (v *visit) load(addresses []string) map[string]string {
 // press presses a button and confirms its question. That must end the problem.
 func (v *visit) press(button browser.Link) {
 	v.wantNoHelpFromWork()
-	v.page.Follow(button)
-	if v.page.Eval(`Boolean(document.querySelector("main form[method=post] [name=reason]"))`) != true {
-		v.Fatalf("the button %q leads to no question:\n%s", button.Text, v.page.Text())
-	}
-	v.page.Click("Reason")
-	v.page.Type("the cause is removed")
-	v.page.Submit()
-	if v.page.Eval(`location.pathname`) != "/" {
-		v.Fatalf("the button %q does not lead back to the overview:\n%s", button.Text, v.page.Text())
-	}
+	v.confirm(button, false)
 	v.shop.Work()
 	v.wantNoProblem("the button " + button.Text)
 	v.wantAllWell()
+}
+
+// confirm follows a button, and confirms each of its steps, twice if it is asked to.
+func (v *visit) confirm(button browser.Link, twice bool) {
+	const form = `document.querySelector("main form[method=post]")`
+	v.page.Follow(button)
+	for range 1 + strings.Count(button.URL, "then") {
+		if next := v.page.Links(`document.querySelector("main")`); len(next) > 0 && strings.HasPrefix(next[0].Text, "Continue") {
+			v.page.Follow(next[0]) // this step has nothing to do
+			continue
+		}
+		if v.page.Eval("Boolean("+form+")") != true {
+			v.Fatalf("the button %q leads to no question:\n%s", button.Text, v.page.Text())
+		}
+		v.page.Click("Reason")
+		v.page.Type("the cause is removed")
+		if twice {
+			v.page.Eval(`{
+				const first = new XMLHttpRequest();
+				first.open("POST", ` + form + `.action, false);
+				first.send(new URLSearchParams(new FormData(` + form + `)));
+			}`)
+		}
+		v.page.Submit()
+	}
+	if v.page.Eval(`location.pathname`) != "/" {
+		v.Fatalf("the button %q does not lead back to the overview:\n%s", button.Text, v.page.Text())
+	}
 }
 
 // followText does what the text of a problem without such a button says.

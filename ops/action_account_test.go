@@ -152,7 +152,7 @@ func TestRetryAndReplayAccountForEverySelectedDelivery(t *testing.T) {
 		var err error
 		isSelected := func(d store.Delivery) bool { return d.Status == waybill.Failed }
 		if seed%2 == 0 {
-			changed, err = ops.Retry(ctx, s, store.Filter{Receiver: "crm"}, byAnn)
+			changed, _, err = ops.Retry(ctx, s, store.Filter{Receiver: "crm"}, byAnn)
 		} else {
 			isSelected = func(d store.Delivery) bool { return d.Status.Settled() && slices.Contains(events, d.EventID) }
 			var did ops.Replayed

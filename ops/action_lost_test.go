@@ -21,7 +21,7 @@ func TestRetryFreesOnlyTheRunsOfAKilledWorker(t *testing.T) {
 	plainTest(t, run, func(b *testBundle) {
 		free := func(want int, dryRun bool) {
 			b.Helper()
-			if n, err := ops.Retry(b.Context(), b.Store, store.Filter{}, ops.Action{Lost: true, DryRun: dryRun}); n != want || err != nil {
+			if n, _, err := ops.Retry(b.Context(), b.Store, store.Filter{}, ops.Action{Lost: true, DryRun: dryRun}); n != want || err != nil {
 				b.Errorf("freed %d, want %d: %v", n, want, err)
 			}
 		}
@@ -60,7 +60,7 @@ func TestARelayClaimsFreedRunsAtOnce(t *testing.T) {
 	onEachStore(t, func(b *storeBundle) {
 		b.fire(2)
 		take(b.T, b.Store, "killed:7:aa")
-		n, err := ops.Retry(b.Context(), lateClock{b.Store}, store.Filter{Limit: 1}, ops.Action{Lost: true})
+		n, _, err := ops.Retry(b.Context(), lateClock{b.Store}, store.Filter{Limit: 1}, ops.Action{Lost: true})
 		b.must(err)
 		request := store.ClaimRequest{Relay: "relay", Receivers: []string{"crm"}, Limit: 9, Lease: time.Hour, Expired: true}
 		claimed, err := b.Claim(b.Context(), request)

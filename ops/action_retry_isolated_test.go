@@ -34,7 +34,7 @@ func TestRetryEndsIsolation(t *testing.T) {
 			action ops.Action
 			want   int
 		}{{ops.Action{}, 0}, {ops.Action{Waiting: true, DryRun: true}, 4}, {ops.Action{Waiting: true}, 4}, {ops.Action{Waiting: true}, 0}} {
-			if n, err := ops.Retry(ctx, st, store.Filter{Receiver: "video"}, c.action); n != c.want || err != nil {
+			if n, _, err := ops.Retry(ctx, st, store.Filter{Receiver: "video"}, c.action); n != c.want || err != nil {
 				t.Errorf("%+v retried %d deliveries, %v; want %d", c.action, n, err, c.want)
 			}
 		}

@@ -21,18 +21,18 @@ func TestRetry(t *testing.T) {
 		filter := store.Filter{Receiver: "crm", Limit: 3}
 		dry := byAnn
 		dry.DryRun = true
-		n, err := ops.Retry(t.Context(), b, filter, dry)
+		n, _, err := ops.Retry(t.Context(), b, filter, dry)
 		equal(t, "dry run", []any{n, err, b.count(store.Filter{Status: waybill.Failed}), len(b.recorded())}, []any{3, nil, 10, 0})
-		n, err = ops.Retry(t.Context(), b, filter, byAnn)
+		n, _, err = ops.Retry(t.Context(), b, filter, byAnn)
 		equal(t, "retry", []any{n, err}, []any{3, nil})
 		equal(t, "the oldest are due", b.end("crm", failed), ids[:3])
 		b.wantRecorded(map[string]any{
 			"action": "retry", "by": "ann@host", "reason": "the CRM is back", "deliveries": 3.0,
 			"filter": map[string]any{"receiver": "crm", "status": "failed", "limit": 3.0},
 		})
-		n, err = ops.Retry(t.Context(), b, store.Filter{IDs: ids[3:4]}, byAnn)
+		n, _, err = ops.Retry(t.Context(), b, store.Filter{IDs: ids[3:4]}, byAnn)
 		equal(t, "retry by id", []any{n, err, b.recorded()[1]["filter"]}, []any{1, nil, map[string]any{"ids": []any{float64(ids[3])}, "status": "failed"}})
-		n, err = ops.Retry(t.Context(), b, store.Filter{Receiver: "crm", Status: waybill.Cancelled}, byAnn)
+		n, _, err = ops.Retry(t.Context(), b, store.Filter{Receiver: "crm", Status: waybill.Cancelled}, byAnn)
 		equal(t, "nothing to retry", []any{n, err, len(b.recorded())}, []any{0, nil, 2})
 	})
 }
@@ -45,9 +45,9 @@ func TestRetryEndsBackoffs(t *testing.T) {
 		b.fire(2)
 		b.end("crm", store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "connection refused"})
 		filter := store.Filter{Status: waybill.Pending}
-		n, err := ops.Retry(t.Context(), b, filter, ops.Action{DryRun: true})
+		n, _, err := ops.Retry(t.Context(), b, filter, ops.Action{DryRun: true})
 		equal(t, "dry run", []any{n, err}, []any{2, nil})
-		n, err = ops.Retry(t.Context(), b, filter, byAnn)
+		n, _, err = ops.Retry(t.Context(), b, filter, byAnn)
 		equal(t, "retry", []any{n, err, len(b.end("crm", failed))}, []any{2, nil, 2})
 	})
 }
@@ -67,7 +67,7 @@ func TestRefusedFilters(t *testing.T) {
 			{store.Filter{Status: waybill.Running}, "running deliveries cannot be"},
 			{store.Filter{Receiver: "mial"}, `there is no receiver "mial": use one of crm, mail`},
 		} {
-			_, err := ops.Retry(t.Context(), b, test.filter, byAnn)
+			_, _, err := ops.Retry(t.Context(), b, test.filter, byAnn)
 			wantError(t, err, "retry: ", test.want)
 			_, _, err = ops.Cancel(t.Context(), b, test.filter, byAnn)
 			wantError(t, err, "cancel: ", test.want)
@@ -90,7 +90,7 @@ func TestRetryTakesEachDeliveryOnce(t *testing.T) {
 		b.fire(1500)
 		b.end("crm", failed)
 		st := &hookedStore{Store: b, committed: func() { b.end("crm", failed) }}
-		n, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
+		n, _, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
 		equal(t, "retried", []any{n, err}, []any{1500, nil})
 	})
 }
@@ -104,7 +104,7 @@ func TestRetryRate(t *testing.T) {
 		began := time.Now()
 		action := byAnn
 		action.Rate = 2
-		n, err := ops.Retry(t.Context(), b, store.Filter{Receiver: "crm"}, action)
+		n, _, err := ops.Retry(t.Context(), b, store.Filter{Receiver: "crm"}, action)
 		equal(t, "retried", []any{n, err, time.Since(began)}, []any{5, nil, 2 * time.Second})
 	})
 }

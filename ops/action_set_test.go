@@ -90,7 +90,7 @@ func TestRetryOfTwoStatusesTakesEachOnce(t *testing.T) {
 		b.end("crm", refused)
 		runs := 0
 		st := &hookedStore{Store: b, committed: func() { runs += len(b.end("crm", refused)) }}
-		n, err := ops.Retry(b.Context(), st, toCRM, ops.Action{Waiting: true})
+		n, _, err := ops.Retry(b.Context(), st, toCRM, ops.Action{Waiting: true})
 		equal(b, "retried, and runs", []any{n, runs, err}, []any{65, 65, nil})
 	})
 }

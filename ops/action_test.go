@@ -30,7 +30,7 @@ func TestOneRowAtFaultStopsNoOthers(t *testing.T) {
 			}
 			return nil
 		}}
-		n, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
+		n, _, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
 		equal(t, "retried", n, 1199)
 		wantError(t, err, fmt.Sprintf("delivery %d: ", ids[700]), "the row is locked")
 		if strings.Contains(err.Error(), "\n") {
@@ -51,7 +51,7 @@ func TestManyRowsAtFault(t *testing.T) {
 			calls++
 			return errors.New("refused")
 		}}
-		_, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
+		_, _, err := ops.Retry(t.Context(), st, store.Filter{Receiver: "crm"}, byAnn)
 		wantError(t, err, "stopped after 10 errors")
 		if calls > 20 {
 			t.Errorf("%d calls, want 20 at most", calls)
@@ -83,7 +83,7 @@ func TestCountsWhatWasDone(t *testing.T) {
 					test.end(st, stop)
 				}
 			}
-			n, err := ops.Retry(ctx, st, store.Filter{Receiver: "crm"}, byAnn)
+			n, _, err := ops.Retry(ctx, st, store.Filter{Receiver: "crm"}, byAnn)
 			equal(t, "retried, and due", []int{n, b.count(store.Filter{Receiver: "crm", Status: waybill.Pending})}, []int{2000, 2000})
 			if !errors.Is(err, test.want) {
 				t.Errorf("error %v, want %v", err, test.want)
@@ -237,7 +237,7 @@ func actInTransactions(t *testing.T, db *stores.Database, begin func(store.Store
 		t.Helper()
 		cancelled, busy, err := ops.Cancel(t.Context(), in, store.Filter{Events: events[:1]}, byAnn)
 		equal(t, "cancelled and busy", []any{cancelled, busy, err}, []any{2, 0, nil})
-		retried, err := ops.Retry(t.Context(), in, store.Filter{Receiver: "crm", Status: waybill.Cancelled}, byAnn)
+		retried, _, err := ops.Retry(t.Context(), in, store.Filter{Receiver: "crm", Status: waybill.Cancelled}, byAnn)
 		equal(t, "retried", []any{retried, err}, []any{1, nil})
 		created, err := ops.Replay(t.Context(), in, "new", store.EventFilter{}, byAnn)
 		equal(t, "created", []any{created, err}, []any{2, nil})

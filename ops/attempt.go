@@ -20,7 +20,7 @@ const attemptPoll = 200 * time.Millisecond
 // Attempt sends one delivery again and returns the attempt once it has ended. It ends a
 // backoff. It only waits for a delivery that is due, queued or running. A delivery that
 // has succeeded or was cancelled is sent again only if status says so. One that is scheduled
-// for later needs action.Early.
+// for later needs action.Early, and one whose failure event has reached a receiver needs action.Handled.
 //
 // If no attempt ends within the timeout, the error says what the delivery waits for. It also returns an error if ctx has an
 // open transaction, because no worker could see the retry before its commit.
@@ -46,7 +46,7 @@ func Attempt(
 		return ended, wrongInput("delivery %d has no attempts before its event is planned. %s", id, before.Text)
 	case before.Status.Settled() && !again:
 		return ended, wrongInput("delivery %d has %s: to send it again, run `%s`",
-			id, pastTense(before.Status), now.Advise(command.RetrySettled(id, before.Status)))
+			id, pastTense(before.Status), now.Advise(command.RetryAndWait(id, before.Status)))
 	case before.DueAt.After(now.At) && !action.Early:
 		return ended, wrongInput("delivery %d is not due: %s: to send it now, add --early", id, before.Text)
 	case before.BlockedBy != 0 && before.BlockedBy != id:
@@ -59,8 +59,11 @@ func Attempt(
 		return ended, wrongInput("delivery %d is not sent, because %s: run `%s`",
 			id, before.KeyPause.Text, before.KeyPause.Fix)
 	case before.Status.Settled(), before.Status == waybill.Pending:
-		if _, err := Retry(ctx, st, store.Filter{IDs: []int64{id}, Status: before.Status}, action); err != nil {
+		if _, handled, err := Retry(ctx, st, store.Filter{IDs: []int64{id}, Status: before.Status}, action); err != nil {
 			return ended, err
+		} else if handled > 0 {
+			return ended, wrongInput("delivery %d is not sent, because its failure event has fired, and a retry won't undo the effects: "+
+				"to send it anyway, set Action.Handled", id)
 		}
 	}
 	waiting, cancel := context.WithTimeout(ctx, timeout)

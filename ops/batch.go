@@ -158,7 +158,7 @@ func (b *Batch) describe(ctx context.Context, st store.Store, now *read.Overview
 	example := explained[0]
 	b.WaitsFor, b.Fix = example.ID, example.Fix
 	if row.Owed == 0 {
-		b.Fix = now.Advise(command.RetryBatch(row.ID))
+		b.Fix = now.Advise(command.Retry(store.Filter{Batch: row.ID}).String())
 	}
 	b.Text += fmt.Sprintf(". Delivery %d: %s", example.ID, example.Text)
 	return nil

@@ -30,7 +30,15 @@ type Cause struct {
 // same cause are one entry, which has the text of the newest one. Its Failed counts the
 // deliveries that FailedBetween returns for its First and Last.
 func Errors(ctx context.Context, st store.Store, since time.Time) ([]Cause, error) {
-	counts, err := countByCause(ctx, st, since)
+	return ErrorsBetween(ctx, st, since, time.Time{})
+}
+
+// ErrorsBetween is Errors for the attempts that ended from since to until. A zero until sets no limit.
+func ErrorsBetween(ctx context.Context, st store.Store, since, until time.Time) ([]Cause, error) {
+	if err := read.CheckPeriod(since, until); err != nil {
+		return nil, typed(err)
+	}
+	counts, err := countByCause(ctx, st, since, until)
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +84,8 @@ func withPauses(ctx context.Context, st store.Store, counts []store.ErrorCount) 
 }
 
 // countByCause merges the counts of the errors that have the same cause.
-func countByCause(ctx context.Context, st store.Store, since time.Time) ([]store.ErrorCount, error) {
-	counts, err := st.Errors(ctx, since)
+func countByCause(ctx context.Context, st store.Store, since, until time.Time) ([]store.ErrorCount, error) {
+	counts, err := st.Errors(ctx, since, until)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +96,7 @@ func countByCause(ctx context.Context, st store.Store, since time.Time) ([]store
 			since = clock.EarliestSet(since, count.First)
 		}
 	}
-	if err := countFailed(ctx, st, causes, index, since); err != nil {
+	if err := countFailed(ctx, st, causes, index, since, until); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(causes, func(a, b store.ErrorCount) int { return cmp.Compare(b.Attempts, a.Attempts) })
@@ -118,7 +126,7 @@ type causeKey struct{ receiver, text string }
 
 // countFailed counts the deliveries that are still failed, because a retry takes only those.
 func countFailed(
-	ctx context.Context, st store.Store, causes []store.ErrorCount, index map[causeKey]int, since time.Time,
+	ctx context.Context, st store.Store, causes []store.ErrorCount, index map[causeKey]int, since, until time.Time,
 ) error {
 	if len(causes) == 0 {
 		return nil
@@ -127,7 +135,7 @@ func countFailed(
 		causes[i].Failed = 0
 	}
 	var text, cause string // of the last delivery, because causeOf is slow
-	return read.EachDelivery(ctx, st, store.Filter{Status: waybill.Failed, SettledSince: since}, func(d store.Delivery) {
+	return read.EachDelivery(ctx, st, store.Filter{Status: waybill.Failed, SettledSince: since, SettledUntil: until}, func(d store.Delivery) {
 		if d.LastError != text {
 			text, cause = d.LastError, causeOf(d.LastError)
 		}

@@ -40,7 +40,7 @@ func List(ctx context.Context, st store.Store, filter store.Filter) (page []stor
 	if err := read.CheckBatch(ctx, st, filter); err != nil {
 		return nil, 0, typed(err)
 	}
-	if err := read.CheckLimit(filter.Limit); err != nil {
+	if err := cmp.Or(read.CheckPeriod(filter.Since, filter.Until), read.CheckLimit(filter.Limit)); err != nil {
 		return nil, 0, typed(err)
 	}
 	if filter.Event != "" && filter.Since.IsZero() { // a search for a misspelled name takes seconds

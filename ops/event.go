@@ -46,6 +46,9 @@ func Event(ctx context.Context, st store.Store, id int64, payload bool) (*EventD
 // FindEvents returns the newest events with a value in their payload. They have their
 // payloads only if those are asked for.
 func FindEvents(ctx context.Context, st store.Store, search store.Search, payload bool) ([]EventDetails, error) {
+	if err := read.CheckPeriod(search.Since, search.Until); err != nil {
+		return nil, typed(err)
+	}
 	events, err := st.FindEvents(ctx, search)
 	if err != nil {
 		return nil, typed(err)

@@ -45,7 +45,7 @@ func Example() {
 	}
 
 	repaired = true
-	retried, err := ops.Retry(ctx, st, store.Filter{Receiver: "crm.notify"}, ops.Action{By: "ada", Reason: "new token"})
+	retried, _, err := ops.Retry(ctx, st, store.Filter{Receiver: "crm.notify"}, ops.Action{By: "ada", Reason: "new token"})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -162,7 +162,7 @@ func TestRetryEndsADeferralThatHasOutlastedItsDelivery(t *testing.T) {
 				for _, dryRun := range []bool{true, false} {
 					time.Sleep(10 * time.Second)
 					equal(b, "arrived before", arrived.Load(), int64(0))
-					if n, err := ops.Retry(b.Context(), b.Store, key, ops.Action{Waiting: true, DryRun: dryRun}); n != want || err != nil {
+					if n, _, err := ops.Retry(b.Context(), b.Store, key, ops.Action{Waiting: true, DryRun: dryRun}); n != want || err != nil {
 						b.Errorf("retried %d, want %d: %v", n, want, err)
 					}
 				}

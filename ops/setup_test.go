@@ -220,7 +220,7 @@ func (b *storeBundle) retries(want int, filter store.Filter, action ops.Action) 
 	b.Helper()
 	bubble.Tick()
 	defer bubble.Tick()
-	n, err := ops.Retry(b.Context(), b, filter, action)
+	n, _, err := ops.Retry(b.Context(), b, filter, action)
 	b.must(err)
 	equal(b, "retried", n, want)
 }

@@ -422,7 +422,7 @@ func TestDoneByOperators(t *testing.T) {
 			cancelled, _, err := ops.Cancel(t.Context(), st, filter, action)
 			filter.Status = waybill.Cancelled
 			bubble.Tick()
-			retried, err2 := ops.Retry(t.Context(), st, filter, action)
+			retried, _, err2 := ops.Retry(t.Context(), st, filter, action)
 			equal(t, "cancelled and retried", []any{cancelled, retried, err, err2}, []any{wanted, wanted, nil, nil})
 		}
 		act("ann", store.Filter{Receiver: "crm"}, 3)

@@ -82,7 +82,7 @@ func TestAStopDoesNotMakeARetriedJobFailAgain(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b, stop := longJob(t, waybill.Permanent(errors.New("no such account")))
 		time.Sleep(5 * time.Second)
-		if _, err := ops.Retry(t.Context(), b.Store, store.Filter{Receiver: "crm"}, byAnn); err != nil {
+		if _, _, err := ops.Retry(t.Context(), b.Store, store.Filter{Receiver: "crm"}, byAnn); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/backend"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
@@ -46,21 +47,20 @@ type withSource = read.Source
 // Problem is something that an operator should look at. Kind is a word such as no_relay, failing or late.
 // docs/operate/runbook.md lists all kinds, the most urgent first.
 type Problem struct {
-	Kind           string    `json:"kind"`
-	Receiver       string    `json:"receiver,omitempty"` // empty if it concerns several
-	Lane           string    `json:"lane,omitempty"`     // empty if it concerns several
-	Since          time.Time `json:"since,omitzero"`
-	Text           string    `json:"text"`                  // what is wrong, in up to three lines
-	Fix            string    `json:"fix"`                   // the command that helps
-	Deliveries     int64     `json:"deliveries"`            // how many wait or failed because of it
-	RetryNow       bool      `json:"-"`                     // Fix ends the wait of pending deliveries
-	Down           bool      `json:"-"`                     // nothing succeeds, so a pause would hold up no working deliveries
-	HasFired       bool      `json:"-"`                     // some of the receiver's failures have fired a failure event
-	IsBeyondRepair bool      `json:"-"`                     // its events can only be dismissed
-	Delivery       int64     `json:"delivery_id,omitempty"` // the one that holds up a single key or route
-	Target         string    `json:"target,omitempty"`      // the key that is paused
-	Event          string    `json:"event,omitempty"`       // the name that no receiver matches
-	Batch          int64     `json:"batch,omitempty"`       // the one that is blocked
+	Kind       string    `json:"kind"`
+	Receiver   string    `json:"receiver,omitempty"` // empty if it concerns several
+	Lane       string    `json:"lane,omitempty"`     // empty if it concerns several
+	Since      time.Time `json:"since,omitzero"`
+	Text       string    `json:"text"`                  // what is wrong, in up to three lines
+	Fix        string    `json:"fix"`                   // the command that helps
+	Deliveries int64     `json:"deliveries"`            // how many wait or failed because of it
+	RetryNow   bool      `json:"-"`                     // Fix ends the wait of pending deliveries
+	Down       bool      `json:"-"`                     // nothing succeeds, so a pause would hold up no working deliveries
+	HasFired   bool      `json:"-"`                     // some of the receiver's failures have fired a failure event
+	Delivery   int64     `json:"delivery_id,omitempty"` // the one that holds up a single key or route
+	Target     string    `json:"target,omitempty"`      // the key that is paused
+	Event      string    `json:"event,omitempty"`       // the name that no receiver matches
+	Batch      int64     `json:"batch,omitempty"`       // the one that is blocked
 
 	// Unavailable reports that the receiver returns waybill.Unavailable, so its deliveries will continue by themselves.
 	Unavailable bool `json:"unavailable,omitempty"`
@@ -133,16 +133,17 @@ func Status(ctx context.Context, st store.Store, queue backend.TaskBackend) (*Re
 		Incoming: Incoming(state.Incoming), Schedules: schedulesOf(state.Schedules, &state.Overview), Warnings: state.Warnings,
 		// These are not null in JSON.
 		Problems: []Problem{}, Receivers: []*Receiver{}, Processes: []Process{}, Lost: []Process{},
-		Pauses:     append([]store.Pause{}, state.Pauses...),
-		withSource: read.NewSource(state, st),
+		Pauses: append([]store.Pause{}, state.Pauses...),
 	}
 	for _, hint := range verdict.Hints(state) {
 		r.Hints = append(r.Hints, state.Advise(hint))
 	}
 	r.OpenBatches, r.BlockedBatches = problem.CountBatches(state)
+	var buttons [][]command.Button
 	for _, found := range verdict.Findings {
-		r.Problems = append(r.Problems, problemOf(state, found))
+		r.Problems, buttons = append(r.Problems, problemOf(state, found)), append(buttons, found.Buttons())
 	}
+	r.withSource = read.NewSource(state, st, buttons)
 	for _, one := range state.Receivers {
 		receiver := receiverOf(state, one, verdict.Outlook(state, one))
 		r.Receivers = append(r.Receivers, receiver)
@@ -174,9 +175,8 @@ func problemOf(state *read.State, found problem.Finding) Problem {
 	return Problem{
 		Kind: string(found.Kind), Receiver: found.Receiver(), Lane: found.Lane, Since: found.Since,
 		Text: text, Fix: fix,
-		Deliveries: found.Deliveries, RetryNow: found.RetryNow, Delivery: found.Delivery, Target: found.Target,
+		Deliveries: found.Deliveries, RetryNow: found.RetriesNow(), Delivery: found.Delivery, Target: found.Target,
 		Event: found.Event, Down: found.Down, Batch: found.Batch, Unavailable: found.Unavailable, HasFired: found.HasFired,
-		IsBeyondRepair: found.IsBeyondRepair,
 	}
 }
 

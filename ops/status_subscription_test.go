@@ -117,7 +117,7 @@ func TestWorkWaitsForASubscriberThatIsDown(t *testing.T) {
 
 		_, err = ops.Attempt(p.Context(), p.tool, page[0].ID, "", time.Second, byAnn)
 		wantError(p, err, "has no attempts before its event is planned")
-		retried, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)
+		retried, _, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)
 		cancelled, _, _ := ops.Cancel(p.Context(), p.tool, store.Filter{Receiver: "billing", Limit: 1}, byAnn)
 		equal(p, "retried and cancelled", []int{retried, cancelled}, []int{0, 1})
 
@@ -158,7 +158,7 @@ func TestEventsThatCannotBePlanned(t *testing.T) {
 			"the relay of billing hasn't created the deliveries for 2 events", "the list of tenants is gone")
 
 		p.noTargets.Store(false)
-		retried, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)
+		retried, _, _ := ops.Retry(p.Context(), p.tool, store.Filter{Receiver: "billing", Status: waybill.Pending}, byAnn)
 		time.Sleep(30 * time.Second)
 		equal(p, "retried and run", []int64{int64(retried), p.billed.Load()}, []int64{2, 2})
 		p.wantProblems()

@@ -17,6 +17,7 @@ type Filter struct {
 	Status   waybill.Status `json:"status,omitempty"`
 	Error    string         `json:"error,omitempty"`  // part of the last error
 	Since    time.Time      `json:"since,omitzero"`   // those that have finished since, and unfinished ones that became due since
+	Until    time.Time      `json:"until,omitzero"`   // the end of that period, which it includes
 	Before   int64          `json:"before,omitempty"` // only smaller ids, to read the next page
 	Limit    int            `json:"limit,omitempty"`  // defaults to 100
 
@@ -47,6 +48,7 @@ type EventFilter struct {
 	CorrelationID string    `json:"correlation_id,omitempty"` // or the ID of the event with that UID
 	CausationID   int64     `json:"causation_id,omitempty"`
 	Since         time.Time `json:"since,omitzero"`
+	Until         time.Time `json:"until,omitzero"`   // included, like Since
 	After         int64     `json:"after,omitempty"`  // only larger ids
 	Before        int64     `json:"before,omitempty"` // only smaller ids
 	Limit         int       `json:"limit,omitempty"`  // defaults to 100
@@ -62,6 +64,7 @@ type Search struct {
 	Headers string   // instead of Path and Value: a part of the headers as json.Marshal writes them
 	Events  int      // how many of the newest events to look at, unless Since is set; defaults to 100,000
 	Since   time.Time
+	Until   time.Time
 	Limit   int // defaults to 100
 }
 

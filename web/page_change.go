@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -30,6 +31,8 @@ type changeData struct {
 	Reopened int          `json:"reopened,omitempty"` // settled deliveries that a replay sends again
 	Note     string       `json:"note,omitempty"`     // what the selection leaves out
 	Undo     string       `json:"undo,omitempty"`     // of a cancel: the parameter undo of the retry that reverses it
+	Stopped  bool         `json:"stopped,omitempty"`  // an error has ended it halfway
+	Next     *url.URL     `json:"-"`                  // the preview of a remedy's next step
 	Fields   url.Values   `json:"-"`                  // of the form
 	Others   []helpButton `json:"-"`                  // matching deliveries that the action leaves alone, with the action for them if there is one
 	Possible bool         `json:"-"`                  // it changes something, even if Count is 0
@@ -65,10 +68,25 @@ var (
 	replaceParam = param("replace", parse.Bool)
 	forParam     = param("for", parse.PositiveDuration)
 
-	earlyOption   = earlyParam.option("Run scheduled deliveries now, before they are due")
 	replaceOption = replaceParam.option("Replace an earlier pause, even if it would last longer")
 	limitOption   = limitParam.option("Maximum number, starting with the oldest")
 )
+
+// optionsOf returns the parameters for the options of a verb.
+func optionsOf(verb command.Verb) (all []parameter) {
+	for _, option := range verb.Options() {
+		all = append(all, param(command.Underscored(option.Name), parse.Bool).option(option.Label))
+	}
+	return all
+}
+
+// addOptions gives an action the verb of the request, its options and its limit.
+func (r *request) addOptions(asked *command.Action) {
+	asked.Verb, asked.Limit = command.Verb(r.view.action.name), limitParam.of(r)
+	for _, option := range asked.Verb.Options() {
+		*option.In(asked) = param(command.Underscored(option.Name), parse.Bool).of(r)
+	}
+}
 
 // views returns the preview of an action, and the request that confirms it.
 func (a action) views() []view {
@@ -105,7 +123,7 @@ func (r *request) change() (any, error) {
 	ctx := r.Context()
 	a := ops.Action{
 		By: r.User.Name, Reason: strings.TrimSpace(r.FormValue("reason")), DryRun: dryRun,
-		Set: setParam.of(r), Early: earlyParam.of(r), Replace: replaceParam.of(r),
+		Set: setParam.of(r), Replace: replaceParam.of(r),
 	}
 	switch {
 	case !dryRun && a.Reason == "":
@@ -124,7 +142,7 @@ func (r *request) change() (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.Set, c.Token = a.Set.String(), rand.Text()
+		c.Set, c.Token, c.Next = a.Set.String(), rand.Text(), r.nextStep()
 		return c, nil
 	}
 	c, err := r.once(ctx, func() (*changeData, error) { return r.apply(ctx, a) })
@@ -135,10 +153,25 @@ func (r *request) change() (any, error) {
 		return c, nil
 	}
 	path, query := r.pageBefore()
-	if c.Undo != "" {
-		c.Text += "; you can undo this on the page Actions"
+	if next := r.nextStep(); next != nil && !c.Stopped {
+		path, query = next.Path, next.Query()
 	}
 	return notice{path, query, c.Text}, nil
+}
+
+// nextStep returns the preview that follows, if the action is one of several steps of a remedy, and otherwise nil.
+func (r *request) nextStep() *url.URL {
+	next, err := url.Parse(r.FormValue("then"))
+	if err != nil || !isPreview(next.Path) {
+		return nil
+	}
+	return &url.URL{Path: next.Path, RawQuery: next.Query().Encode()}
+}
+
+// isPreview reports whether an address, relative to the overview, is that of a preview.
+func isPreview(address string) bool {
+	name, _, _ := strings.Cut(address, "?")
+	return slices.ContainsFunc(views(), func(v view) bool { return v.action != nil && v.action.name == name })
 }
 
 // apply calls the action. If that stops after it has changed something, the error is part of the answer's text.
@@ -148,7 +181,7 @@ func (r *request) apply(ctx context.Context, a ops.Action) (*changeData, error) 
 	case err != nil && c.Count == 0 && !c.Possible:
 		return nil, err
 	case err != nil:
-		c.Text += fmt.Sprintf("; then it stopped: %v", err)
+		c.Text, c.Stopped = fmt.Sprintf("%s; then it stopped: %v", c.Text, err), true
 		r.logFailure(err)
 	case others > 0:
 		c.Text += "; " + words.Count(others, "other no longer matches", "others no longer match")
@@ -162,8 +195,7 @@ func (r *request) apply(ctx context.Context, a ops.Action) (*changeData, error) 
 
 // changeOf returns the answer for an action on a key or a schedule.
 func changeOf(effect ops.Effect, err error) (changeData, error) {
-	text := strings.Replace(effect.Text, "add --replace", "choose to replace it", 1)
-	c := changeData{Text: strings.Join(append([]string{text}, effect.Warnings...), "; ")}
+	c := changeData{Text: strings.Join(append([]string{effect.Text}, effect.Warnings...), "; ")}
 	if effect.Changed {
 		c.Count = 1
 	}

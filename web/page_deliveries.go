@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/read"
@@ -82,7 +83,10 @@ func (r *request) list(search string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, err := r.plainQuery(search, now)
+	q, err := r.query(search, now)
+	if err == nil {
+		q.found, err = selection.ByOwnIDs(r.Context(), r.Store, q.Own, &q.Filter)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +104,7 @@ func (r *request) list(search string) (any, error) {
 	case q.Events != nil && q.found.Events == nil && reflect.DeepEqual(q.Filter, store.Filter{Events: q.Events}):
 		return redirect(fmt.Sprintf("event/%d", q.Events[0])), nil
 	case q.search != nil:
-		return r.findValue(*q.search, page)
+		return r.findValue(q, page)
 	}
 	filter := q.Filter
 	filter.Before = beforeParam.of(r)
@@ -112,6 +116,13 @@ func (r *request) list(search string) (any, error) {
 		page.Note, err = selection.BeyondList(r.Context(), r.Config.Store, filter)
 		if q.Error != "" && len(page.Rows()) == 0 {
 			page.Note = strings.TrimSuffix(selection.BeyondError+"; "+page.Note, "; ")
+		}
+	}
+	byName := store.Filter{Event: q.Event, Since: q.Since, Until: q.Until}
+	if err == nil && len(page.Rows()) == 0 && filter.Before == 0 && q.Event != "" && reflect.DeepEqual(q.Filter, byName) {
+		page.Events, err = pages.EventsNamed(r.Context(), r.Store, byName, shownEvents) // nobody may have received them
+		if len(page.Events) == shownEvents {
+			page.Note = fmt.Sprintf("these are only %d of the events: to see others, add since: or until:", shownEvents)
 		}
 	}
 	if err == nil && r.User.Payloads && (payloadParam.of(r) || !r.api) { // as for one delivery, scripts must ask
@@ -146,8 +157,34 @@ func (r *request) lostRuns(rows []store.Delivery) (map[int64]bool, error) {
 // shownEvents limits the results of a search in payloads.
 const shownEvents = 100
 
-// findValue searches in payloads. Everyone may search the records of operators' actions.
-func (r *request) findValue(search store.Search, page *deliveriesPage) (_ any, err error) {
+// findValue searches in payloads, unless it finds nothing there and the word is a key or an id that contains "=".
+func (r *request) findValue(q query, page *deliveriesPage) (any, error) {
+	found, err := r.findInPayloads(*q.search, page)
+	if (err != nil && statusOf(err) != http.StatusForbidden) || (err == nil && found != any(page)) {
+		return found, err
+	}
+	q.plain = strings.Join(q.search.Path, ".") + "=" + q.search.Value
+	var names []pages.Name
+	if keyed, err := r.Config.Store.Deliveries(r.Context(), store.Filter{Target: q.plain, Limit: 1}); err != nil {
+		return nil, err
+	} else if len(keyed) > 0 {
+		names = append(names, pages.Name{Kind: pages.KindKey, Value: q.plain})
+	}
+	if len(page.Events) == 0 {
+		own, err := r.ownMeanings(q, new(deliveriesPage))
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, own...)
+	}
+	if page.addChoices(q, names); len(names) == 0 || len(page.Events) > 0 {
+		return found, err
+	}
+	return r.choose(q.plain, page)
+}
+
+// findInPayloads lets everyone search the records of operators' actions.
+func (r *request) findInPayloads(search store.Search, page *deliveriesPage) (_ any, err error) {
 	if !r.User.Payloads && slices.Equal(search.Path, []string{"action"}) {
 		return redirect("actions?" + url.Values{"action": {search.Value}}.Encode()), nil
 	} else if !r.User.Payloads { // a search would reveal them
@@ -237,7 +274,7 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 	}
 	// A producer's own id is a better match than a part of a name.
 	isWhole := func(name pages.Name) bool { return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain) }
-	if !slices.ContainsFunc(names, isWhole) && q.own == (port.OwnIDs{}) {
+	if !slices.ContainsFunc(names, isWhole) && !q.HasOwnID() {
 		own, err := r.ownMeanings(q, page)
 		if err != nil {
 			return nil, err
@@ -246,10 +283,20 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 			names = own
 		}
 	}
-	for _, name := range names {
-		page.Choices = append(page.Choices, choice{Name: name, Query: q.with(searchNameOf[name.Kind], name.Value)})
+	if page.addChoices(q, names); len(names) == 0 && q.named == nil {
+		id, note, err := pages.FindIdempotencyKey(r.Context(), r.unconcealed, q.plain)
+		if id != 0 || err != nil {
+			return redirect(fmt.Sprint("delivery/", id)), err
+		}
+		page.Note = strings.Trim(page.Note+"; "+note, "; ")
 	}
 	return r.choose(q.plain, page)
+}
+
+func (p *deliveriesPage) addChoices(q query, names []pages.Name) {
+	for _, name := range names {
+		p.Choices = append(p.Choices, choice{Name: name, Query: q.with(searchNameOf[name.Kind], name.Value)})
+	}
 }
 
 // ownMeanings returns which of a producer's own ids a plain word is. Only a dedupe key has an index, so a single search
@@ -413,4 +460,14 @@ func keyOf(d store.Delivery) string {
 		return ""
 	}
 	return d.Target
+}
+
+// Offers reports whether a retry or a cancel can change any of the page's rows.
+func (p *deliveriesPage) Offers(verb command.Verb) bool {
+	return slices.ContainsFunc(p.Rows(), func(d store.Delivery) bool {
+		if verb == command.ToCancel {
+			return !d.Status.Settled() || d.Status == waybill.Failed
+		}
+		return d.Status.Settled() || (d.Status == waybill.Pending && stateOf(p.At, d) != stored.Waiting)
+	})
 }

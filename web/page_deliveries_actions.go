@@ -19,63 +19,64 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-var deliveriesActions = []action{{
-	name: "retry", do: retry,
-	accepts: selecting(lostParam.once(), undoParam.once(),
-		nowParam.option("Include deliveries that are waiting for their next attempt"), earlyOption,
-		handledParam.option("Include deliveries whose failure event has fired")),
-}, {
-	name: "cancel", do: cancel, Destroys: true,
-	accepts: selecting(runningParam.option("Also interrupt running deliveries")),
-}}
+var deliveriesActions = []action{
+	{name: "retry", do: retry, accepts: selecting(command.ToRetry, undoParam.once())},
+	{name: "cancel", do: cancel, Destroys: true, accepts: selecting(command.ToCancel)},
+}
 
 var (
-	nowParam     = param("now", parse.Bool)
 	allParam     = param("all", parse.Bool)
-	handledParam = param("handled", parse.Bool)
 	undoParam    = textParam("undo")
-	lostParam    = param("lost", parse.Bool)
 	firstParam   = param("first", parse.Time)
 	lastParam    = param("last", parse.Time)
 	exampleParam = param("example", parse.ID)
 )
 
 // selecting adds the parameters that select deliveries to those of an action.
-func selecting(own ...parameter) []parameter {
-	return append(own, textParam("q").orEmpty(), idParam.repeated(), receiverParam.once(), laneParam.once(),
+func selecting(verb command.Verb, own ...parameter) []parameter {
+	return append(append(optionsOf(verb), own...), textParam("q").orEmpty(), idParam.repeated(), receiverParam.once(), laneParam.once(),
 		textParam("cause").once(), firstParam.once(), lastParam.once(), exampleParam.once(), setParam.once(), allParam.once(),
 		limitOption)
 }
 
-// filter returns the deliveries that a form concerns: those that are marked, those that failed for
-// one cause, or all that match. st is the store in which to select them.
-func (r *request) filter(ctx context.Context) (st store.Store, q query, err error) {
+// selection returns the change that a form asks for: of the deliveries that are marked, of those that failed for one
+// cause, or of all that match.
+func (r *request) selection(ctx context.Context) (c *selection.Change, q query, err error) {
 	now, err := r.Store.Now(ctx)
 	if err != nil {
 		return nil, q, err
 	}
-	q, err = r.query(now)
-	q.IDs, q.Limit = idParam.allOf(r), limitParam.of(r)
+	q, err = r.query(r.search(), now)
+	q.IDs, q.Undo = idParam.allOf(r), undoParam.of(r)
+	r.addOptions(&q.Action)
 	switch {
 	case err != nil:
+	case q.plain != "": // its meaning can change before the action
+		err = refuse("%q is ambiguous: use a filter such as %s", q.plain, command.Word("target", q.plain))
 	case q.search != nil || q.id > 0 || (r.FormValue("back") == "deliveries" && r.search() == "" && q.IDs == nil):
 		err = refuse("select some deliveries, or search with a filter such as status:failed")
 	case r.Form.Has("cause"):
-		q.Status = cmp.Or(q.Status, waybill.Failed)
-		if q.IDs != nil || q.Status != waybill.Failed || q.State != "" {
-			return nil, q, refuse("cause selects failed deliveries: leave out id and status")
+		if q.Status = cmp.Or(q.Status, waybill.Failed); q.IDs != nil || q.Undo != "" || q.Status != waybill.Failed || q.State != "" {
+			err = refuse("cause selects failed deliveries: leave out id and status")
 		}
-		q.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
 	case q.State == "" && slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
 		err = refuse("first, last and example need cause")
-	case r.Form.Has("undo"):
-		q.found.Note, err = selection.ByUndo(ctx, r.Config.Store, undoParam.of(r), &q.Filter)
-	case r.Method == http.MethodPost && !dryRunParam.of(r) && setParam.of(r) == nil && !allParam.of(r) && !lostParam.of(r) &&
-		(q.Status != "" || q.State != "") && selection.IsWide(q.Filter, q.own):
+	case r.Method == http.MethodPost && !dryRunParam.of(r) && setParam.of(r) == nil && !allParam.of(r) && !q.Lost && q.Undo == "" &&
+		(q.Status != "" || q.State != "") && selection.IsWide(q.Action):
 		err = refuse("this selects every %s delivery: narrow the selection, add all=true, or pass the set of a dry run",
 			string(q.Status)+q.State)
 	}
-	return r.storeToSelect(q), q, err
+	if err == nil {
+		c, err = selection.Prepare(ctx, r.Config.Store, q.Action)
+	}
+	if err != nil {
+		return nil, q, err
+	}
+	if r.Form.Has("cause") { // after Prepare, because the operator hasn't named these
+		c.IDs, err = r.failedWith(ctx, q.Receiver, r.FormValue("cause"))
+	}
+	c.Store, q.Filter = r.storeToSelect(q), c.Filter
+	return c, q, err
 }
 
 // storeToSelect returns a store that reads payloads only if it must compare errors with a search.
@@ -104,47 +105,61 @@ func (r *request) failedWith(ctx context.Context, receiver, shown string) (ids [
 }
 
 func retry(ctx context.Context, r *request, a ops.Action) (c changeData, err error) {
-	st, filter, err := r.filter(ctx)
+	asked, q, err := r.selection(ctx)
 	if err != nil {
 		return c, err
 	}
-	a.Waiting = nowParam.of(r)
-	if a.Waiting && filter.Status.Settled() {
-		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", filter.Status)
+	if q.Now && q.Status.Settled() {
+		return c, refuse("now adds pending deliveries, but only %s ones are selected: remove one", q.Status)
 	}
-	selection.ForRetry(&filter.Filter, &a)
-	a.Lost = lostParam.of(r)
-	isNamed := r.Form.Has("id") || r.Form.Has("undo") || selection.NamesEvents(filter.Filter, filter.own)
-	a.Unhandled = !isNamed && !handledParam.of(r) && !a.Lost
-	var warning string
-	if !a.Lost {
-		if warning, err = selection.Handled(ctx, st, filter.Filter, a); err != nil {
-			return c, err
-		}
+	warning, err := asked.Warning(ctx, "include them")
+	if err != nil {
+		return c, err
 	}
-	c.Count, err = ops.Retry(ctx, st, filter.Filter, a)
-	c.Text = r.selected(a, c.Count, filter.Filter) + " sent again"
-	if filter.Receiver != "" && c.Count > 0 && err == nil {
-		if why, _, err := ops.Paused(ctx, r.Store, filter.Receiver); err == nil && why != "" {
+	did, err := asked.Apply(ctx, a)
+	c.Count, c.Text = did.Count, r.selected(a, did.Count, q.Filter)+" sent again"
+	if q.Receiver != "" && c.Count > 0 && err == nil {
+		if why, _, err := ops.Paused(ctx, r.Store, q.Receiver); err == nil && why != "" {
 			c.Text += " later, because " + why
 		}
 	}
-	if a.Lost && c.Count > 0 {
+	if q.Lost && c.Count > 0 {
 		c.Text += "; if their worker has only lost its connection, it may still be running them"
 	}
-	c.Text += earlyText(a)
-	c.Note = strings.Trim(strings.Replace(warning, "add --handled", "include them", 1)+"; "+filter.found.Note, "; ")
-	if err == nil && !a.Lost {
-		changed := []string{"failed"}
-		if a.Waiting {
-			changed = append(changed, stored.Retrying)
-		}
-		if a.Early {
-			changed = append(changed, stored.Scheduled)
-		}
-		c.Others, err = r.others(ctx, filter, a, changed, stored.Waiting, "running")
+	c.Text += earlyText(a, q.Early)
+	c.Note = strings.Trim(warning+"; "+asked.Found.Note, "; ")
+	if err != nil || q.Lost {
+		return c, err
 	}
-	return c, err
+	changed := []string{"failed"}
+	if q.Now {
+		changed = append(changed, stored.Retrying)
+	}
+	if q.Early {
+		changed = append(changed, stored.Scheduled)
+	}
+	if c.Others, err = r.others(ctx, q, a, changed, stored.Waiting, "running"); err != nil {
+		return c, err
+	}
+	return c, r.explainNone(ctx, q, a, &c)
+}
+
+// explainNone keeps a preview from saying that nothing matches, if something does but can't be changed.
+func (r *request) explainNone(ctx context.Context, q query, a ops.Action, c *changeData) error {
+	isOnScreen := r.Form.Has("id") || r.FormValue("back") == "deliveries"
+	if r.api || !a.DryRun || !isOnScreen || c.Count > 0 || c.Note != "" || c.Others != nil {
+		return nil
+	}
+	q.Limit = 1
+	found, err := r.Store.Deliveries(ctx, q.Filter)
+	if len(found) == 0 {
+		return err
+	}
+	example, err := ops.Delivery(ctx, r.Store, found[0].ID, false)
+	if err == nil {
+		c.Note = fmt.Sprintf("delivery %d matches, but a %s can't change it. %s", example.ID, q.Verb, strings.TrimSuffix(example.Text, "."))
+	}
+	return err
 }
 
 // others describes what a preview leaves out of a selection without a status, such as the rows of the tab All. changed has
@@ -170,48 +185,52 @@ func (r *request) others(ctx context.Context, q query, a ops.Action, changed []s
 	return all, err
 }
 
-func earlyText(a ops.Action) string {
-	if a.Early {
+func earlyText(a ops.Action, early bool) string {
+	if early {
 		return "; scheduled deliveries " + tense(a, "run", "would run") + " before they are due"
 	}
 	return ""
 }
 
 func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
-	st, filter, err := r.filter(ctx)
+	asked, q, err := r.selection(ctx)
 	if err != nil {
 		return changeData{}, err
 	}
-	selection.ForCancel(&filter.Filter, &a)
-	a.Running = runningParam.of(r)
-	offersInterruption := !a.Running && a.DryRun && !r.api
+	offersInterruption := !q.Running && a.DryRun && !r.api
 	onlyRuns := changeData{Note: "these deliveries are running: to cancel them, choose to interrupt them below"}
-	if offersInterruption && filter.Status == waybill.Running {
+	if offersInterruption && q.Status == waybill.Running {
 		return onlyRuns, nil
 	}
-	n, busy, undo, err := selection.Cancel(ctx, st, filter.Filter, a)
-	if offersInterruption && n == 0 && busy > 0 {
+	did, err := asked.Apply(ctx, a)
+	if offersInterruption && did.Count == 0 && did.Busy > 0 {
 		return onlyRuns, err
 	}
-	text := r.selected(a, n, filter.Filter) + " cancelled"
-	if busy > 0 && a.Running {
-		text += fmt.Sprintf(" or interrupted; %d running, and a run that still succeeds stays a success", busy)
-	} else if busy > 0 {
-		text += fmt.Sprintf("; %d running, which %s", busy, tense(a, "go on", "would go on"))
+	text := r.selected(a, did.Count, q.Filter) + " cancelled"
+	if did.Busy > 0 && q.Running {
+		text += fmt.Sprintf(" or interrupted; %d running, and a run that still succeeds stays a success", did.Busy)
+	} else if did.Busy > 0 {
+		text += fmt.Sprintf("; %d running, which %s", did.Busy, tense(a, "go on", "would go on"))
 	}
-	if busy > 0 {
-		text += "; " + command.In(r.installation.Namespace, phrase.StillRunning(a.Running))
+	if did.Busy > 0 {
+		text += "; " + command.In(r.installation.Namespace, phrase.StillRunning(q.Running))
 	}
-	if filter.own.DedupeKey != "" && n > 0 {
+	if q.Own.DedupeKey != "" && did.Count > 0 {
 		text += "; " + phrase.KeyStaysInUse
 	}
-	c := changeData{Count: n, Text: text, Note: filter.found.CancelNote(), Undo: undo}
-	if err == nil {
-		changed := []string{stored.Retrying, stored.Waiting, stored.Scheduled, "running"} // the text has the running ones
-		if a.Failed {
-			changed = append(changed, "failed")
-		}
-		c.Others, err = r.others(ctx, filter, a, changed, "succeeded", "cancelled")
+	if did.Undo != "" && !r.api {
+		text += "; you can " + did.WhatUndoes() + " on the page Actions"
 	}
-	return c, err
+	c := changeData{Count: did.Count, Text: text, Note: asked.Found.CancelNote(), Undo: did.Undo}
+	if err != nil {
+		return c, err
+	}
+	changed := []string{stored.Retrying, stored.Waiting, stored.Scheduled, "running"} // the text has the running ones
+	if asked.Dismisses() {
+		changed = append(changed, "failed")
+	}
+	if c.Others, err = r.others(ctx, q, a, changed, "succeeded", "cancelled"); err != nil {
+		return c, err
+	}
+	return c, r.explainNone(ctx, q, a, &c)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -165,4 +166,23 @@ func (s withoutDeclarations) Info() store.Info {
 	info := s.Store.Info()
 	info.Registry = waybill.NewRegistry("shop")
 	return info
+}
+
+func TestAListOnlyOffersWhatItsRowsAllow(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.owe()
+		for status, want := range map[string]string{
+			"succeeded": "retry", "waiting": "cancel", "retrying": "retry cancel", "scheduled": "retry cancel",
+		} {
+			var offered []string
+			for _, found := range regexp.MustCompile(`formaction="[./]*(\w+)"`).FindAllStringSubmatch(b.get("oscar", "deliveries?q=status:"+status).body, -1) {
+				offered = append(offered, found[1])
+			}
+			if got := strings.Join(offered, " "); got != want {
+				b.t.Errorf("the tab %s offers %q, want %q", status, got, want)
+			}
+		}
+		time.Sleep(time.Minute) // the backoffs are over
+		b.shows(b.get("oscar", "retry?q=status:retrying&back=deliveries"), 200, "matches, but a retry can't change it", "no relay is running")
+	})
 }

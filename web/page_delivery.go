@@ -140,7 +140,7 @@ func attempt(r *request) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), changeTimeout)
 	defer cancel()
-	action := ops.Action{By: r.User.Name, Reason: cmp.Or(r.FormValue("reason"), "retry now"), Early: earlyParam.of(r)}
+	action := ops.Action{By: r.User.Name, Reason: cmp.Or(r.FormValue("reason"), "retry now"), Early: earlyParam.of(r), Handled: true}
 	ended, err := ops.Attempt(ctx, r.Store, id, waybill.Failed, attemptTimeout, action)
 	done := notice{path: fmt.Sprint("delivery/", id), query: url.Values{}}
 	if _, waits := errors.AsType[read.StillWaiting](err); waits && !r.api {

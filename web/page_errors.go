@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/waybill-go/waybill"
@@ -13,7 +14,7 @@ var errorsSection = section{
 	title: "Errors",
 	pages: []view{{
 		path: "/errors", name: "errors", answer: sharing(failures), back: withoutParameters,
-		accepts: []parameter{textParam("since").orEmpty(), receiverParam.orEmpty(), laneParam.orEmpty()},
+		accepts: []parameter{textParam("since").orEmpty(), textParam("until").orEmpty(), receiverParam.orEmpty(), laneParam.orEmpty()},
 	}},
 }
 
@@ -21,6 +22,7 @@ var errorsSection = section{
 type errorsData struct {
 	At       time.Time   `json:"at"`
 	Since    time.Time   `json:"since"`
+	Until    time.Time   `json:"until,omitzero"`
 	Receiver string      `json:"receiver,omitempty"` // if the errors are only those of one
 	Errors   []ops.Cause `json:"errors"`
 	Note     string      `json:"note,omitempty"` // that deliveries have failed before Since
@@ -43,7 +45,10 @@ func failures(r *request) (any, error) {
 		return nil, err
 	}
 	e := &errorsData{At: now, Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
-	if e.Since, err = r.since(now, now.Add(-time.Hour)); err != nil {
+	if e.Until, err = r.time("until", now, time.Time{}); err != nil {
+		return nil, err
+	}
+	if e.Since, err = r.since(now, cmp.Or(e.Until, now).Add(-time.Hour)); err != nil {
 		return nil, err
 	}
 	if err := r.checkLane(e.Receiver); err != nil {
@@ -52,7 +57,7 @@ func failures(r *request) (any, error) {
 	if e.Note, e.Earlier, err = selection.BeyondErrors(r.Context(), r.Config.Store, e.Receiver, e.Since); err != nil {
 		return nil, err
 	}
-	all, err := r.causes(e.Since)
+	all, err := r.causes(e.Since, e.Until)
 	for _, one := range all {
 		if e.Receiver == "" || e.Receiver == one.Receiver {
 			e.Errors = append(e.Errors, one)
@@ -64,10 +69,10 @@ func failures(r *request) (any, error) {
 	return e, err
 }
 
-func (r *request) causes(since time.Time) ([]ops.Cause, error) {
+func (r *request) causes(since, until time.Time) ([]ops.Cause, error) {
 	if c, conceals := r.Store.(*concealed); conceals {
-		all, err := ops.Errors(r.Context(), c.Store, since)
+		all, err := ops.ErrorsBetween(r.Context(), c.Store, since, until)
 		return c.causes(all), err
 	}
-	return ops.Errors(r.Context(), r.Store, since)
+	return ops.ErrorsBetween(r.Context(), r.Store, since, until)
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/pages"
-	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -219,21 +219,12 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*overview
 // helpButton leads to a page that helps.
 type helpButton struct{ Text, Path string }
 
-// remedies returns the buttons of a problem that a role may use. The table of package problem has them.
-func remedies(p ops.Problem, role Role) (all []helpButton) {
-	found := problem.Finding{
-		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since, Down: p.Down,
-		Deliveries: p.Deliveries, Delivery: p.Delivery, RetryNow: p.RetryNow, Target: p.Target, Event: p.Event,
-		Batch: p.Batch, Unavailable: p.Unavailable, HasFired: p.HasFired, IsBeyondRepair: p.IsBeyondRepair,
-	}
-	audience := problem.Readers
-	if role >= Operate {
-		audience = problem.Operators
-	}
-	for _, button := range found.Buttons() {
-		if button.For == problem.Everyone || button.For == audience {
-			all = append(all, helpButton{Text: button.Text, Path: button.Path})
-		}
-	}
-	return all
+// Buttons returns those of a problem.
+func (o *overviewData) Buttons(problem ops.Problem) []command.Button {
+	return pages.Of(o.whole).Buttons(problem)
+}
+
+// remedies returns the buttons of a problem that a role may use.
+func remedies(buttons []command.Button, role Role) []command.Button {
+	return slices.DeleteFunc(slices.Clone(buttons), func(b command.Button) bool { return role < Operate && isPreview(b.Path) })
 }

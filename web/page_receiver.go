@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -31,6 +32,12 @@ type receiverPage struct {
 	Pauses    []store.Pause `json:"-"` // its own, and that of its lane
 
 	failedAttempts int64 // with all errors
+	report         *ops.Report
+}
+
+// Buttons returns those of a problem.
+func (p *receiverPage) Buttons(problem ops.Problem) []command.Button {
+	return pages.Of(p.report).Buttons(problem)
 }
 
 // ShareOf returns which part of the failed attempts had an error. The page shows no count of them, because the
@@ -67,7 +74,7 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 	}
 	p := &receiverPage{
 		At: report.At, ReceiverDetails: details, Totals: totalsOf(details.Receiver),
-		Problems: []ops.Problem{}, Errors: []ops.Cause{},
+		Problems: []ops.Problem{}, Errors: []ops.Cause{}, report: report,
 	}
 	if declared := r.dashboard.Store.Info().Registry.Receiver(p.Key); declared != nil {
 		p.OnFailure = declared.OnFailure
@@ -81,7 +88,7 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 		}
 	}
 	p.Pauses = pausesOf(report, details.Receiver)
-	causes, err := r.causes(report.At.Add(-shown.span))
+	causes, err := r.causes(report.At.Add(-shown.span), time.Time{})
 	if err != nil {
 		return nil, err
 	}

@@ -23,10 +23,10 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/planner"
+	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
-	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
@@ -611,7 +611,7 @@ func TestSizingRemedy(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
-		for _, button := range remedies(ops.Problem{Kind: "lease_too_short", Lane: "mail"}, Read) {
+		for _, button := range (problem.Finding{Kind: problem.LeaseTooShort, Lane: "mail", Remedy: problem.Remedy{Command: "x"}}).Buttons() {
 			b.has("/"+button.Path, "Workers and leases of the lane mail")
 		}
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/plot"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -84,7 +85,7 @@ var functions = template.FuncMap{
 	"inFields": inFields,
 
 	// For lists and for a delivery's page.
-	"word":         searchWord,
+	"word":         command.Word,
 	"receiverName": stored.ShownName,
 	"ofOutbox":     stored.OfOutbox,
 	"queue":        stored.AsynqQueue,

@@ -122,7 +122,7 @@ func (r *request) readParameters() error {
 		values := r.Form[name]
 		p, known := parameters[name]
 		switch {
-		case name == "done", name == "back": // they only lead from page to page
+		case name == "done", name == "back", name == "then": // they only lead from page to page
 			continue
 		case !known && !r.api && r.view.action == nil && r.Method != http.MethodPost:
 			r.ignored = append(r.ignored, name)
@@ -166,15 +166,19 @@ func (r *request) readParameter(p parameter, text string) error {
 
 // since reads the parameter since, by the clock of the database.
 func (r *request) since(now, otherwise time.Time) (time.Time, error) {
-	text := r.FormValue("since")
+	return r.time("since", now, otherwise)
+}
+
+func (r *request) time(name string, now, otherwise time.Time) (time.Time, error) {
+	text := r.FormValue(name)
 	if text == "" {
 		return otherwise, nil
 	}
-	since, err := parse.Since(text, now)
+	at, err := parse.Since(text, now)
 	if err != nil {
-		return since, invalid("since", text, err)
+		return at, invalid(name, text, err)
 	}
-	return since, nil
+	return at, nil
 }
 
 // resolveReceivers replaces the names of receivers in the form by their keys, so that "bulk" can mean an Asynq queue.

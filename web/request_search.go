@@ -7,23 +7,21 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/selection"
-	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/store"
 )
 
-var (
-	otherWords = []string{
-		"receiver:", "target:", "event:", "type:", "error:", "batch:", "dedupe_key:", "correlation_id:", "message_id:", "since:1h",
+// otherWords are the words of a search without its status.
+var otherWords = func() (all []string) {
+	for _, field := range command.Fields[1:] {
+		all = append(all, command.Underscored(field.Name)+":")
 	}
-	searchNames = []string{
-		"status", "receiver", "target", "event", "type", "error", "dedupe_key", "correlation_id", "message_id", "since",
-	}
-)
+	return all
+}()
 
 // searchWords are what a search can have, in the order in which the search field offers them.
 func searchWords() (all []string) {
@@ -35,9 +33,8 @@ func searchWords() (all []string) {
 
 // query is what a user has typed, as in status:failed receiver:crm.notify since:1h.
 type query struct {
-	store.Filter
-	own    port.OwnIDs
-	found  selection.Found // for own
+	command.Action
+	found  selection.Found // for its own ids
 	id     int64           // of a delivery or an event
 	search *store.Search   // key=value: events by their payload
 	plain  string          // words without a name, as in acme
@@ -55,25 +52,13 @@ func (r *request) search() string {
 	return text
 }
 
-// query returns what an action selects. It refuses a plain word, because its meaning can change before the action.
-func (r *request) query(now time.Time) (query, error) {
-	q, err := r.plainQuery(r.search(), now)
-	if err == nil && q.plain != "" {
-		err = refuse("%q is ambiguous: use a filter such as %s", q.plain, searchWord("target", q.plain))
-	}
-	return q, err
-}
-
-// plainQuery is query for a list, which allows a plain word.
-func (r *request) plainQuery(text string, now time.Time) (query, error) {
+// query reads a search.
+func (r *request) query(text string, now time.Time) (query, error) {
 	q, err := parseQuery(text, now)
 	if err != nil {
 		return q, err
 	}
 	if q.Receiver, err = pages.ReceiverKey(r.Context(), r.Store, q.Receiver); err != nil {
-		return q, err
-	}
-	if q.found, err = selection.ByOwnIDs(r.Context(), r.Store, q.own, &q.Filter); err != nil {
 		return q, err
 	}
 	return q, r.checkLane(q.Receiver)
@@ -84,6 +69,9 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		return q, refuse(format, args...)
 	}
 	typed := splitWords(text)
+	if len(typed) == 2 && slices.Contains([]string{"delivery", "event", "batch"}, strings.ToLower(typed[0])) && isID(typed[1]) {
+		typed = []string{strings.ToLower(typed[0]) + ":" + typed[1]} // as pages and commands write them
+	}
 	seen := map[string]string{}
 	var plain []string
 	for _, word := range typed {
@@ -110,53 +98,20 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		case name == "queue":
 			name, value = "receiver", stored.AsynqOutbox(value)
 		}
-		batch, err := parse.ID(value)
-		isBatch := name == "batch" && err == nil && batch > 0            // unlike the task type batch:import
-		if !isBatch && (!named || !slices.Contains(searchNames, name)) { // keys and task types can have a colon too
+		i := slices.IndexFunc(command.Fields, func(f command.Field) bool { return command.Underscored(f.Name) == name })
+		if _, err := command.BatchID(value); !named || i < 0 || (name == "batch" && err != nil) { // as in the task type batch:import
 			plain = append(plain, word)
 			continue
 		}
-		q.named = append(q.named, searchWord(name, value))
-		if earlier, repeated := seen[name]; repeated && earlier != searchWord(name, value) {
+		q.named = append(q.named, command.Word(name, value))
+		if earlier, repeated := seen[name]; repeated && earlier != command.Word(name, value) {
 			return bad("%s and %s exclude each other: remove one", earlier, word)
 		}
-		seen[name] = searchWord(name, value)
-		switch name {
-		case "status":
-			status, state, err := stored.ParseStatus(value)
-			if err != nil {
-				return bad("there is no status %q: %w", value, err)
-			}
-			q.Status, q.State = waybill.Status(status), state
-		case "receiver":
-			q.Receiver = value
-		case "target":
-			q.Target = value
-		case "batch":
-			q.Batch = batch
-		case "type":
-			q.TaskType = value
-		case "event":
-			if id, err := parse.ID(value); err == nil {
-				q.Events = []int64{id}
-			} else {
-				q.Event = value
-			}
-		case "error":
-			q.Error = value
-		case "dedupe_key":
-			q.own.DedupeKey = value
-		case "correlation_id":
-			q.own.CorrelationID = value
-		case "message_id":
-			q.own.MessageID = value
-		case "since":
-			if q.Since, err = parse.Since(value, now); err != nil {
-				return bad("%s: %w", word, err)
-			}
-		}
+		seen[name] = command.Word(name, value)
 		if value == "" {
 			return bad("%s has no value", word)
+		} else if err := command.Fields[i].Set(&q.Action, value, now); err != nil {
+			return bad("%s: %w", word, err)
 		}
 	}
 	q.plain = strings.Join(plain, " ")
@@ -167,10 +122,10 @@ func parseQuery(text string, now time.Time) (q query, err error) {
 		return q, meansNothing(q.plain)
 	}
 	if q.search != nil {
-		q.search.Since = q.Since
-		q.Since = time.Time{}
-		if !reflect.ValueOf(q.Filter).IsZero() || q.plain != "" || q.own != (port.OwnIDs{}) {
-			return bad("with %s=%s, only since: can limit the search", strings.Join(q.search.Path, "."), q.search.Value)
+		q.search.Since, q.search.Until = q.Since, q.Until
+		q.Since, q.Until = time.Time{}, time.Time{}
+		if !reflect.ValueOf(q.Filter).IsZero() || q.plain != "" || q.HasOwnID() {
+			return bad("with %s=%s, only since: and until: can limit the search", strings.Join(q.search.Path, "."), q.search.Value)
 		}
 	}
 	return q, nil
@@ -181,19 +136,8 @@ func meansNothing(word string) error {
 		word, strings.Join(otherWords, ", "))
 }
 
-// searchWord returns a word such as target:acme, or target:"customer 42".
-func searchWord(name, value string) string {
-	if queue := stored.AsynqQueue(value); name == "receiver" && queue != "" { // its key is internal
-		name, value = "queue", queue
-	}
-	if strings.ContainsAny(value, ` "`) {
-		value = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
-	}
-	return name + ":" + value
-}
-
 // toReceiver returns the word that finds the deliveries to a receiver.
-func toReceiver(key string) string { return searchWord("receiver", key) }
+func toReceiver(key string) string { return command.Word("receiver", key) }
 
 // has reports whether a query has a word with a name.
 func (q query) has(name string) bool {
@@ -210,7 +154,7 @@ func hasName(name string) func(word string) bool {
 func (q query) with(name, value string) string {
 	all := slices.DeleteFunc(slices.Clone(q.named), hasName(name))
 	if value != "" {
-		all = append(all, searchWord(name, value))
+		all = append(all, command.Word(name, value))
 	}
 	return strings.Join(all, " ")
 }

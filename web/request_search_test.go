@@ -2,9 +2,11 @@ package web
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/store"
@@ -59,5 +61,67 @@ func TestAPlainWordFindsWhatItNames(t *testing.T) {
 		b.shows(b.get("rita", "api/deliveries?q=stauts:failed"), 400, "nothing is called")
 		// The meaning of a word can change between the question and the action.
 		b.shows(b.post("oscar", "api/cancel", "q=receiver:hooks.send+acme&reason=x"), 400, "target:acme")
+	})
+}
+
+func TestASearchFindsWhatThePagesShow(t *testing.T) {
+	reg := waybill.NewRegistry("shop")
+	reg.Add(waybill.Receiver{
+		Key: "hooks.send", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error { return nil },
+		Targets: func(context.Context, *waybill.Event) ([]waybill.Target, error) {
+			return []waybill.Target{{Name: "tenant=7"}}, nil
+		},
+	})
+	onEachStore(t, reg, func(b *testBundle, st store.Store) {
+		unheard := waybill.Event{Name: "order.unheard", Payload: []byte("{}")}
+		ids, err := st.FireAll(b.t.Context(), unheard, waybill.Envelope{Event: order, DedupeKey: "YWJjZA=="})
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		events, err := st.Events(b.t.Context(), store.EventFilter{IDs: ids[1:]})
+		if err != nil {
+			b.t.Fatal(err)
+		}
+		key := (&waybill.Delivery{Event: events[0], Receiver: "hooks.send", Target: "tenant=7"}).IdempotencyKey()
+		for typed, want := range map[string]string{
+			key:                                    "Idempotency key",
+			"tenant=7":                             "hooks.send",
+			"YWJjZA==":                             "hooks.send",
+			fmt.Sprint("event ", ids[0]):           "order.unheard",
+			"order.unheard":                        "Events that match event:order.unheard",
+			"event:order.unheard until:1h":         "Nothing matches",
+			"2c5ea4c0-4067-51e9-8bad-9b1deb4d3b7d": "earched the idempotency keys of the newest",
+		} {
+			b.shows(b.searchFor(typed), 200, want)
+		}
+	})
+}
+
+func TestUntilEndsAPeriod(t *testing.T) {
+	reg := waybill.NewRegistry("shop")
+	reg.Add(waybill.Receiver{Key: "crm", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+	onEachStore(t, reg, func(b *testBundle, st store.Store) {
+		var times []string // before, between and after two events
+		for i := range 3 {
+			time.Sleep(5 * time.Millisecond)
+			now, err := st.Now(b.t.Context())
+			times = append(times, now.UTC().Format(time.RFC3339Nano))
+			if time.Sleep(5 * time.Millisecond); err == nil && i < 2 {
+				_, err = st.FireAll(b.t.Context(), order)
+			}
+			if err != nil {
+				b.t.Fatal(err)
+			}
+		}
+		first := "q=" + url.QueryEscape("status:pending since:"+times[0]+" until:"+times[1])
+		b.shows(b.post("oscar", "api/cancel", first+"&reason=flood"), 200, `"count":1`)
+		b.shows(b.get("oscar", "api/retry?q=status:cancelled+until:"+times[2]), 200, `"count":0`) // it has finished later
+		b.shows(b.get("oscar", "api/replay?receiver=crm&reopen=true&since="+times[0]+"&until="+times[1]), 200, `"reopened":1`)
+		b.shows(b.get("oscar", "api/replay?receiver=crm&reopen=true&since=1h&until="+times[0]), 200, `"count":0`)
+		b.shows(b.get("oscar", "api/replay?receiver=crm&reopen=true&until="+times[2]), 400, "every recorded event")
+		b.shows(b.get("oscar", "api/deliveries?q=since:1h+until:2h"), 400, "before it begins")
+		if found := b.listed("ada", "q=customer.id%3D7+until:"+times[1]).Events; len(found) != 1 {
+			b.t.Errorf("a search in payloads finds %d events, want 1", len(found))
+		}
 	})
 }

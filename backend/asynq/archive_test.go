@@ -60,7 +60,7 @@ func (b *inspectBundle) awaitDeleted(task string) {
 // retries checks which tasks the handler gets after a retry.
 func (b *inspectBundle) retries(filter store.Filter, want ...string) {
 	b.Helper()
-	_, err := ops.Retry(b.Context(), storeOnly{b.store}, filter, ops.Action{By: "ann"})
+	_, _, err := ops.Retry(b.Context(), storeOnly{b.store}, filter, ops.Action{By: "ann"})
 	b.ok(err)
 	if got := slices.Sorted(slices.Values(b.work())); !slices.Equal(got, want) {
 		b.Errorf("after a retry of %+v, the tasks %v ran, want %v", filter, got, want)

@@ -79,7 +79,7 @@ func TestLeaveReplacesACopyThatHasEnded(t *testing.T) {
 	b.awaitInRedis(queue, "retried", asynq.TaskStateArchived)
 	stop()
 	b.awaitInRedis(queue, "interrupted", asynq.TaskStateCompleted)
-	must(ops.Retry(t.Context(), b.store, store.Filter{Status: waybill.Failed}, ops.Action{By: "test"}))
+	must(retriedOnly(ops.Retry(t.Context(), b.store, store.Filter{Status: waybill.Failed}, ops.Action{By: "test"})))
 
 	for range 2 {
 		if err := leave(t.Context(), b.store, b.redis, []string{queue}); err != nil {
@@ -198,3 +198,6 @@ func dropTables(db *stores.Database, guide string) {
 		db.Exec(statement)
 	}
 }
+
+// retriedOnly drops the number of handled failures from the results of ops.Retry.
+func retriedOnly(n, _ int, err error) (int, error) { return n, err }

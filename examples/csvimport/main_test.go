@@ -99,7 +99,7 @@ func importAndRepair(t *testing.T, address string) {
 	body(http.PostForm(site+"/categories", url.Values{"name": {"garden"}}))
 	operator := must(open(ctx, address, waybill.NewRegistry("")))
 	defer operator.close()
-	if retried := must(ops.Retry(ctx, operator.store, store.Filter{Batch: 1}, ops.Action{By: "operator"})); retried != 12 {
+	if retried := must(retriedOnly(ops.Retry(ctx, operator.store, store.Filter{Batch: 1}, ops.Action{By: "operator"}))); retried != 12 {
 		t.Errorf("retried %d deliveries, want 12", retried)
 	}
 	poll.Until(t, "all products", func() bool {
@@ -122,3 +122,6 @@ func TestFileWithARepeatedSKUIsRefused(t *testing.T) {
 		t.Errorf("got %d rows and the error %v", len(rows), err)
 	}
 }
+
+// retriedOnly drops the number of handled failures from the results of ops.Retry.
+func retriedOnly(n, _ int, err error) (int, error) { return n, err }

@@ -83,7 +83,7 @@ func (b *testBundle) await(n int, status waybill.Status) {
 // retry is "bridge retry --receiver webhooks --target 1".
 func (b *testBundle) retry(status waybill.Status) {
 	filter := store.Filter{Receiver: "webhooks", Target: "1", Status: status}
-	if _, err := ops.Retry(b.Context(), b.store, filter, ops.Action{By: "test"}); err != nil {
+	if _, _, err := ops.Retry(b.Context(), b.store, filter, ops.Action{By: "test"}); err != nil {
 		b.Fatal(err)
 	}
 }

@@ -35,6 +35,7 @@ var owedStatuses = map[waybill.Status]string{
 func (d *database) owedRows(filter store.Filter, args *rows.Where) string {
 	where := d.commonConditions(filter, args, `id`, `last_error`)
 	where.AddIf(!filter.Since.IsZero(), `due_at >= %s`, filter.Since)
+	where.AddIf(!filter.Until.IsZero(), `due_at <= %s`, filter.Until)
 	if filter.Batch != 0 {
 		where.Add(batches.Condition(d, filter, "waybill_delivery", false))
 	}
@@ -69,6 +70,7 @@ func (d *database) settledRows(filter store.Filter, args *rows.Where) string {
 	where.Add(isSettled)
 	where.AddIf(filter.Status != "", `outcome = %s`, name(filter.Status))
 	where.AddIf(!filter.Since.IsZero(), `ended_at >= %s`, filter.Since)
+	where.AddIf(!filter.Until.IsZero(), `ended_at <= %s`, filter.Until)
 	where.AddIf(!filter.SettledSince.IsZero(), `ended_at >= %s`, filter.SettledSince)
 	where.AddIf(!filter.SettledUntil.IsZero(), `ended_at <= %s`, filter.SettledUntil)
 	if filter.State != "" {
@@ -131,6 +133,7 @@ func eventConditions(filter store.EventFilter) *rows.Where {
 	where.AddIf(filter.After != 0, `id > %s`, filter.After)
 	where.AddIf(filter.Before != 0, `id < %s`, filter.Before)
 	where.AddIf(!filter.Since.IsZero(), `recorded_at >= %s`, filter.Since)
+	where.AddIf(!filter.Until.IsZero(), `recorded_at <= %s`, filter.Until)
 	if filter.CorrelationID != "" {
 		id, _ := strconv.ParseInt(filter.CorrelationID, 10, 64) // no event has the id 0
 		uid := `(SELECT uid FROM waybill_event AS first_event WHERE first_event.id = ` + where.Param(id) + `)`

@@ -37,7 +37,7 @@ func (s *shop) useSecret(secret string) {
 	for _, status := range []waybill.Status{waybill.Failed, waybill.Pending} {
 		_, err = s.store.Ack(s.ctx, []store.Ack{{Message: s.take(s.claim(1))[0], Status: status, Error: secret, Answer: secret}})
 		s.must(err)
-		_, err = ops.Retry(s.ctx, s.store, store.Filter{Events: []int64{id}, Error: secret}, ops.Action{By: secret, Reason: secret})
+		_, _, err = ops.Retry(s.ctx, s.store, store.Filter{Events: []int64{id}, Error: secret}, ops.Action{By: secret, Reason: secret})
 		s.must(err)
 	}
 	_, err = s.store.Release(s.ctx, store.ReleaseRequest{Claims: s.claim(1), Reason: secret})

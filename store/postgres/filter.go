@@ -52,6 +52,7 @@ func (o *operations) owedConditions(filter store.Filter) *rows.Where {
 	where := &rows.Where{}
 	o.addDeliveryConditions(where, filter, "id", "last_error")
 	where.AddIf(!filter.Since.IsZero(), "due_at >= %s::timestamptz", filter.Since)
+	where.AddIf(!filter.Until.IsZero(), "due_at <= %s::timestamptz", filter.Until)
 	if filter.Batch != 0 {
 		where.Add(batches.Condition(o, filter, "delivery", false))
 	}
@@ -85,6 +86,7 @@ func (o *operations) settledConditions(filter store.Filter, args ...any) *rows.W
 		where.Add(batches.Condition(o, filter, "history", true))
 	}
 	where.AddIf(!filter.Since.IsZero(), "ended_at >= %s::timestamptz", filter.Since)
+	where.AddIf(!filter.Until.IsZero(), "ended_at <= %s::timestamptz", filter.Until)
 	where.AddIf(!filter.Since.IsZero() && !reach.HasIndex(filter), sinceSQL("history", "ended_at"), filter.Since)
 	where.AddIf(!filter.SettledSince.IsZero(), "ended_at >= %s::timestamptz", filter.SettledSince)
 	where.AddIf(!filter.SettledUntil.IsZero(), "ended_at <= %s::timestamptz", filter.SettledUntil)
@@ -141,6 +143,7 @@ func eventConditions(filter store.EventFilter) *rows.Where {
 	if !filter.Since.IsZero() {
 		where.AddValue("recorded_at >= %s::timestamptz AND "+sinceSQL("event", "recorded_at"), filter.Since)
 	}
+	where.AddIf(!filter.Until.IsZero(), "recorded_at <= %s::timestamptz", filter.Until)
 	where.AddIf(filter.After != 0, "id > %s::bigint", filter.After)
 	where.AddIf(filter.Before != 0, "id < %s::bigint", filter.Before)
 	return where

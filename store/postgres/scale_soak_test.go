@@ -171,7 +171,7 @@ func measureScale(b *testing.B, url string) {
 	measure("match succeeded since 4 days", func() (int, error) {
 		return s.Matching(ctx, store.CountRequest{Filter: store.Filter{Status: waybill.Succeeded, Since: now.Add(-4 * 24 * time.Hour)}})
 	})
-	measure("errors", func() (int, error) { found, err := s.Errors(ctx, now.Add(-month)); return len(found), err })
+	measure("errors", func() (int, error) { found, err := s.Errors(ctx, now.Add(-month), time.Time{}); return len(found), err })
 	measure("history of a delivery", func() (int, error) {
 		found, err := s.History(ctx, store.HistoryFilter{Delivery: 1_234_567})
 		return len(found), err

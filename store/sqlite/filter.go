@@ -39,6 +39,7 @@ func (d *database) deliveryConditions(filter store.Filter) *rows.Where {
 	where.AddIf(filter.Error != "", `instr(last_error, %s) > 0`, filter.Error)
 	where.AddIf(filter.Before != 0, `id < %s`, filter.Before)
 	where.AddIf(!filter.Since.IsZero(), `COALESCE(settled_at, due_at) >= %s`, micros(filter.Since))
+	where.AddIf(!filter.Until.IsZero(), `COALESCE(settled_at, due_at) <= %s`, micros(filter.Until))
 	where.AddIf(!filter.DueBefore.IsZero(), `due_at < %s`, micros(filter.DueBefore))
 	where.AddIf(!filter.SettledSince.IsZero(), `(settled_at IS NULL OR settled_at >= %s)`, micros(filter.SettledSince))
 	where.AddIf(!filter.SettledUntil.IsZero(), `(settled_at IS NULL OR settled_at <= %s)`, micros(filter.SettledUntil))
@@ -72,6 +73,7 @@ func eventConditions(filter store.EventFilter) *rows.Where {
 	where.AddIf(filter.After != 0, `id > %s`, filter.After)
 	where.AddIf(filter.Before != 0, `id < %s`, filter.Before)
 	where.AddIf(!filter.Since.IsZero(), `recorded_at >= %s`, micros(filter.Since))
+	where.AddIf(!filter.Until.IsZero(), `recorded_at <= %s`, micros(filter.Until))
 	return where
 }
 

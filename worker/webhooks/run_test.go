@@ -162,7 +162,7 @@ func TestRetrySendsAllThatADisabledEndpointHasMissed(t *testing.T) {
 			b.Logf("%+v", report.Problems)
 
 			repaired.Store(true)
-			if _, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "webhooks", Target: "a"}, operator); err != nil {
+			if _, _, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "webhooks", Target: "a"}, operator); err != nil {
 				b.Fatal(err)
 			}
 			time.Sleep(2 * time.Minute)

@@ -111,7 +111,7 @@ func TestPauseRetryLimitAndBatch(t *testing.T) {
 		b.expect("", "p0 p0 p0 p0")
 		must(ops.Resume(ctx, b.store, "", "index", ops.Action{}))
 		time.Sleep(5 * time.Second)
-		must(ops.Retry(ctx, b.store, store.Filter{Events: members[1:], Status: waybill.Succeeded}, ops.Action{}))
+		must(retriedOnly(ops.Retry(ctx, b.store, store.Filter{Events: members[1:], Status: waybill.Succeeded}, ops.Action{})))
 		time.Sleep(2 * time.Second)
 		b.expect("abcd ! bcd", allSucceed)
 
@@ -141,3 +141,6 @@ func TestReplaysAndSubscriptionsGather(t *testing.T) {
 		b.expect("ab cd", allSucceed)
 	})
 }
+
+// retriedOnly drops the number of handled failures from the results of ops.Retry.
+func retriedOnly(n, _ int, err error) (int, error) { return n, err }

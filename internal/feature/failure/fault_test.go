@@ -86,7 +86,7 @@ func TestAReplayedFailureEventCountsLikeAnyOther(t *testing.T) {
 		b.wantProblem("2 deliveries")
 		wantRetried := func(want int) {
 			t.Helper()
-			n, err := ops.Retry(t.Context(), b.store, store.Filter{Receiver: "parcel.ship"}, ops.Action{Unhandled: true, DryRun: true})
+			n, _, err := ops.Retry(t.Context(), b.store, store.Filter{Receiver: "parcel.ship"}, ops.Action{DryRun: true})
 			if n != want || err != nil {
 				t.Errorf("a retry selects %d deliveries, want %d: %v", n, want, err)
 			}

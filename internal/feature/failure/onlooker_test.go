@@ -85,7 +85,7 @@ func (b *testBundle) age(event string) {
 
 func (b *testBundle) wantRetryToSelect(want int) {
 	b.Helper()
-	n, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "parcel.ship"}, ops.Action{Unhandled: true, DryRun: true})
+	n, _, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "parcel.ship"}, ops.Action{DryRun: true})
 	if n != want || err != nil {
 		b.Errorf("a retry without --handled selects %d deliveries, want %d: %v", n, want, err)
 	}

@@ -166,6 +166,6 @@ func (b *testBundle) wantProblemOf(kind, reason string) {
 
 func (b *testBundle) retry() {
 	b.Helper()
-	_, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "parcel.ship"}, byAnn)
+	_, _, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "parcel.ship"}, ops.Action{By: "ann", Handled: true})
 	b.must(err)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -320,9 +321,9 @@ func TestCancellingABatchReachesTheMembersThatWaitForTheirFirstReceiver(t *testi
 		for n := 1; n <= 3; n++ {
 			api.startBatch(placed{"acme", n})
 		}
-		cancelled, _, undo, err := selection.Cancel(w.Context(), w.tool, store.Filter{Batch: 1}, ops.Action{})
-		if cancelled != 1 || undo != "" || err != nil {
-			w.Fatalf("cancelled %d, with the undo %q: %v", cancelled, undo, err)
+		did, err := selection.Apply(w.Context(), w.tool, command.Action{Verb: command.ToCancel, Filter: store.Filter{Batch: 1}}, ops.Action{})
+		if did.Count != 1 || did.Undo != "" || err != nil {
+			w.Fatalf("cancelled %d, with the undo %q: %v", did.Count, did.Undo, err)
 		}
 		_, err = ops.CancelBatch(w.Context(), w.tool, 2, ops.Action{})
 		w.must(err)

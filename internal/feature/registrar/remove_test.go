@@ -19,7 +19,7 @@ func removing(name string) declaration { return func(reg *waybill.Registry) { re
 func (p *program) retryAndReplay(receiver string) {
 	w := p.town
 	w.Helper()
-	_, err := ops.Retry(w.Context(), p, store.Filter{Receiver: receiver, Status: waybill.Cancelled}, ops.Action{})
+	_, _, err := ops.Retry(w.Context(), p, store.Filter{Receiver: receiver, Status: waybill.Cancelled}, ops.Action{})
 	w.must(err)
 	_, err = ops.Replay(w.Context(), p, receiver, store.EventFilter{}, ops.Action{})
 	w.must(err)

@@ -3,7 +3,10 @@
 package pages
 
 import (
+	"slices"
+
 	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -25,7 +28,12 @@ func Of(report *ops.Report) Report {
 func (r Report) stateOf(receiver *ops.Receiver) *read.Receiver { return r.state.Receiver(receiver.Key) }
 
 // ResumeCommand returns the command line that ends a pause.
-func (r Report) ResumeCommand(pause store.Pause) string { return r.state.ResumeCommand(pause) }
+func (r Report) ResumeCommand(pause store.Pause) string { return read.Resume(pause).String() }
+
+// Buttons returns those of one of the report's problems.
+func (r Report) Buttons(problem ops.Problem) []command.Button {
+	return read.ButtonsOf(r.Report)[slices.Index(r.Problems, problem)]
+}
 
 // Recorded returns what its service has recorded about a receiver, or nil.
 func (r Report) Recorded(receiver string) *owners.Receiver { return r.state.Owners.Receiver(receiver) }

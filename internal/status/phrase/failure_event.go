@@ -11,9 +11,12 @@ func AlreadyFired(forWhom string, events ...string) string {
 	return fired(forWhom, events, ", and a retry won't undo the effects")
 }
 
-// LeftOut is AlreadyFired for a retry that doesn't name its deliveries.
-func LeftOut(forWhom string, events ...string) string {
-	return fired(forWhom, events, ", so a retry leaves those out unless you add --handled")
+// AddHandled is how a command includes the deliveries that a retry leaves out.
+const AddHandled = "add --handled"
+
+// LeftOut is AlreadyFired for a retry that doesn't name its deliveries. include says how to retry them too.
+func LeftOut(forWhom, include string, events ...string) string {
+	return fired(forWhom, events, ", so a retry leaves those out unless you "+include)
 }
 
 func fired(forWhom string, events []string, consequence string) string {

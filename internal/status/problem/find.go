@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
 
@@ -46,10 +45,7 @@ func Find(s *read.State) Verdict {
 		if found.Kind == Failing && found.Delivery != 0 { // it doesn't advise a retry
 			continue
 		}
-		if warning := alreadyFired(s, found.Receiver(), phrase.LeftOut); warning != "" && found.Kind.definition().RetriesFailed {
-			if found.Delivery != 0 {
-				warning = alreadyFired(s, found.Receiver(), phrase.AlreadyFired)
-			}
+		if warning := alreadyFired(s, found); warning != "" && found.Kind.definition().RetriesFailed {
 			v.Findings[i].Details = append(slices.Clip(found.Details), warning)
 		}
 	}

@@ -32,10 +32,10 @@ const longBackoff = 30 * time.Second
 func (v Verdict) backoffHints(s *read.State) (hints []string) {
 	for _, r := range s.Receivers {
 		waitsLong := r.FailedInBackoff() >= few && r.BackoffUntil.Sub(s.At) >= longBackoff
-		if waitsLong && worksAgain(r) && !v.Causes[r.Key].RetryNow && len(r.NeedsRoom) == 0 && !r.IsPaused() && !r.EndpointsFail {
+		if waitsLong && worksAgain(r) && !v.Causes[r.Key].RetriesNow() && len(r.NeedsRoom) == 0 && !r.IsPaused() && !r.EndpointsFail {
 			hints = append(hints, fmt.Sprintf(r.Nouns().Say("%s is succeeding again, but %s deliveries are still in their backoff, ")+
 				"the last until %s; to skip it, run `%s`",
-				r.Name, words.Grouped(r.FailedInBackoff()), s.Clock(r.BackoffUntil), command.RetryNow(r.Key)))
+				r.Name, words.Grouped(r.FailedInBackoff()), s.Clock(r.BackoffUntil), command.RetryNow(r.Key, "")))
 		}
 	}
 	return hints

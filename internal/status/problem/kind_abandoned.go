@@ -17,7 +17,7 @@ var abandonedKind = definition{
 	Remedy: forReceiver("Start its program again. If you no longer need it, preview the unsubscribe with this command, "+
 		"then repeat it without --dry-run:",
 		tryUnsubscribe),
-	Buttons: showDeliveries,
+	Links: showDeliveries,
 }
 
 // abandoned finds subscriptions that an operator has probably forgotten. Their events are never deleted.

@@ -22,7 +22,7 @@ var batchBlockedKind = definition{
 	Reads:     openBatches,
 	Reporters: []reporter{blockedBatches},
 	Remedy:    unblockBatch,
-	Buttons:   blockedBatchButtons,
+	Links:     showBatch,
 }
 
 // maxBlockedBatches limits the findings, because one outage can block thousands of batches.
@@ -85,14 +85,10 @@ func blockedBatches(s *read.State) (found []Finding) {
 
 func unblockBatch(f Finding) Remedy {
 	const advice = "Dismiss the failures with `%s`, or fix the cause and retry them:"
-	return Remedy{fmt.Sprintf(advice, command.DismissBatch(f.Batch)), command.RetryBatch(f.Batch)}
+	failed := store.Filter{Batch: f.Batch}
+	return do(fmt.Sprintf(advice, command.Dismiss(failed)), command.Retry(failed)).or(command.Dismiss(failed))
 }
 
-func blockedBatchButtons(f Finding) []Button {
-	failures := fmt.Sprint("status:failed batch:", f.Batch)
-	return []Button{
-		{fmt.Sprint("Show batch ", f.Batch), fmt.Sprint("batch/", f.Batch), Everyone},
-		{"Retry " + words.Grouped(f.Deliveries) + " failed", f.page("retry", failures), Operators},
-		{"Dismiss", f.page("cancel", failures), Operators},
-	}
+func showBatch(f Finding) []command.Button {
+	return linkTo(fmt.Sprint("Show batch ", f.Batch), fmt.Sprint("batch/", f.Batch))
 }

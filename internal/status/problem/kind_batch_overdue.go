@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/feature/batches"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -22,7 +23,7 @@ var batchOverdueKind = definition{
 	Unless:    allWritesRefused,
 	Remedy: always("Once you fix the cause, its completion event will fire within seconds. To list the open batches:",
 		"bridge batches --open"),
-	Buttons: showBatches,
+	Links: showBatches,
 }
 
 // batchOverdueAfter allows for a relay that cron starts each minute.
@@ -56,6 +57,6 @@ func overdueBatches(s *read.State) []Finding {
 	return []Finding{{Kind: BatchOverdue, Since: first.DueSince(), What: text, Details: []string{cause}}}
 }
 
-func showBatches(Finding) []Button {
-	return []Button{{"Show the batches", "batches?open=true", Everyone}}
+func showBatches(Finding) []command.Button {
+	return linkTo("Show the batches", "batches?open=true")
 }

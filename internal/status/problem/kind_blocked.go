@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -24,7 +24,7 @@ var blockedKind = definition{
 	Reads:     blockingErrors,
 	Reporters: []reporter{blocked},
 	Remedy:    unblock,
-	Buttons:   blockedButtons,
+	Links:     showBlock,
 }
 
 // blockingErrors has, for each receiver, the error of the delivery that blocks its oldest blocked key.
@@ -72,27 +72,16 @@ func blocked(s *read.State) (found []Finding) {
 }
 
 func unblock(f Finding) Remedy {
+	failed, advice := command.To(f.Receiver()), "Skip the failed deliveries with `%s`, or fix the cause and retry them:"
 	if f.Delivery != 0 {
-		const advice = "Skip the failed delivery with `%s`, or fix the cause and retry it:"
-		return Remedy{fmt.Sprintf(f.say(advice), command.Dismiss(f.Delivery)), command.Retry(f.Delivery)}
+		failed, advice = command.One(f.Delivery), "Skip the failed delivery with `%s`, or fix the cause and retry it:"
 	}
-	const advice = "Skip the failed deliveries with `%s`, or fix the cause and retry them:"
-	return Remedy{fmt.Sprintf(f.say(advice), command.DismissAll(f.Receiver())), command.RetryFailed(f.Receiver())}
+	return do(fmt.Sprintf(f.say(advice), command.Dismiss(failed)), command.Retry(failed)).or(command.Dismiss(failed))
 }
 
-func blockedButtons(f Finding) []Button {
+func showBlock(f Finding) []command.Button {
 	if f.Delivery == 0 {
-		return []Button{
-			{f.say("Retry failed deliveries"), f.page("retry", ""), Operators},
-			{"Skip them", f.page("cancel", "status:failed"), Operators},
-			{f.say("Show failed deliveries"), f.page("deliveries", "status:failed"), Everyone},
-		}
+		return f.list("Show failed deliveries", waybill.Failed)
 	}
-	id := strconv.FormatInt(f.Delivery, 10)
-	return []Button{
-		{"Retry delivery " + id, "retry?id=" + id, Operators},
-		{"Skip it", "cancel?q=status%3Afailed&id=" + id, Operators},
-		{"Show it", "delivery/" + id, Operators},
-		{"Show delivery " + id, "delivery/" + id, Readers},
-	}
+	return linkTo(fmt.Sprint("Show delivery ", f.Delivery), fmt.Sprint("delivery/", f.Delivery))
 }

@@ -94,13 +94,11 @@ func firedAhead(s *read.State) (found []Finding) {
 		if len(ids) == 0 {
 			continue
 		}
-		remedy := Remedy{
-			Advice:  "If the clock is correct now, run everything that is due from that time on right away:",
-			Command: retryEarlySince(r.Key, first),
-		}
+		remedy := do("If the clock is correct now, run everything that is due from that time on right away:",
+			command.Retry(store.Filter{Early: true, Status: waybill.Pending, Receiver: r.Key}).From(first))
 		if ahead.Scheduled {
-			remedy.Advice = r.Nouns().Say("If the clock is correct now, run these deliveries right away, then check the status again:")
-			remedy.Command = retryEarly(ids[:min(len(ids), idsShown)])
+			remedy = do(r.Nouns().Say("If the clock is correct now, run these deliveries right away, then check the status again:"),
+				command.Retry(store.Filter{Early: true, IDs: ids[:min(len(ids), idsShown)]}))
 		}
 		found = append(found, about(r, Finding{
 			Kind: Clock, Deliveries: int64(len(ids)),
@@ -151,16 +149,6 @@ func keysAhead(s *read.State) (found []Finding) {
 		})
 	}
 	return found
-}
-
-// retryEarly runs deliveries before they are due.
-func retryEarly(ids []int64) string {
-	return "bridge retry --early" + command.Deliveries(ids...)
-}
-
-// retryEarlySince runs the deliveries of a receiver now that are due at a time or later.
-func retryEarlySince(receiver string, since time.Time) string {
-	return "bridge retry --early --status pending" + command.ReceiverFlag(receiver) + command.SinceFlag(since)
 }
 
 // deleteSchedule is the SQL that deletes the row of a schedule. It works in every store.

@@ -11,7 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -24,7 +23,7 @@ var crashingKind = definition{
 	Unless:  allWritesRefused,
 	Remedy: always("Roll back to the previous release, or give the workers more memory. To list the processes:",
 		command.Processes),
-	Buttons: showDeliveries,
+	Links: showDeliveries,
 }
 
 var crashLoop = read.NewFact(read.CrashLoopOf)
@@ -101,38 +100,35 @@ func crashRemedy(s *read.State, suspects []*read.Suspect) Remedy {
 	}
 	first := suspects[0]
 	name := workName(first.WorkKind)
-	action, line := pauseOf(first)
+	what, stop := pauseOf(first)
+	steps := command.Steps{stop}
 	if d, found := mostLost(suspects); found && d.ID == first.Deliveries[0].ID && first.Finished > 0 {
-		name, action, line = fmt.Sprint("delivery ", d.ID), "cancel it", command.Cancel(d.ID)+" --running"
-		if d.Status == waybill.Running && s.IsLost(d.ClaimedBy) { // its worker will never notice the cancel
-			line = command.All(line, command.RetryLost(d.Receiver))
+		name, what, steps[0] = fmt.Sprint("delivery ", d.ID), "cancel it", command.Cancel(d.ID)
+		if steps[0].Running = true; d.Status == waybill.Running && s.IsLost(d.ClaimedBy) { // its worker will never notice the cancel
+			steps = append(steps, command.RetryLost(command.To(d.Receiver)))
 		}
 	}
 	const advice = "A rollback or more memory may help. %sIf the logs point to %s, %s so that other work can go on:"
-	return Remedy{fmt.Sprintf(advice, otherPause(suspects[1:], line), name, action), line}
+	return do(fmt.Sprintf(advice, otherPause(suspects[1:], steps.String()), name, what), steps...)
 }
 
 // otherPause returns a sentence about the next suspect that has finished nothing and needs a different command, or "".
 func otherPause(suspects []*read.Suspect, advised string) string {
 	for _, s := range suspects {
-		if action, line := pauseOf(s); s.Finished == 0 && line != advised && !strings.Contains(line, "`") {
-			return fmt.Sprintf("If you suspect %s, %s with `%s`. ", workName(s.WorkKind), action, line)
+		if what, stop := pauseOf(s); s.Finished == 0 && stop.String() != advised && !strings.Contains(stop.String(), "`") {
+			return fmt.Sprintf("If you suspect %s, %s with `%s`. ", workName(s.WorkKind), what, stop)
 		}
 	}
 	return ""
 }
 
-// pauseOf returns the narrowest pause that holds a suspect, in words and as a command.
-func pauseOf(s *read.Suspect) (action, line string) {
-	action, line = "pause it", "bridge pause --reason crashes"+command.ReceiverFlag(s.Receiver)
-	switch hasKey := func(d store.Delivery) bool { return d.Target != d.TaskType }; {
-	case s.TaskType == "":
-	case slices.ContainsFunc(s.Deliveries, hasKey): // a pause can only select a type through its target
-		action = "pause its whole queue"
-	default:
-		line += " --target " + escape.Shell(s.TaskType)
+// pauseOf returns the narrowest pause that holds a suspect, in words and as an action.
+func pauseOf(s *read.Suspect) (string, command.Action) {
+	hasKey := func(d store.Delivery) bool { return d.Target != d.TaskType }
+	if s.TaskType != "" && slices.ContainsFunc(s.Deliveries, hasKey) { // a pause can only select a type through its target
+		return "pause its whole queue", pause(s.Receiver, "", "crashes")
 	}
-	return action, line
+	return "pause it", pause(s.Receiver, s.TaskType, "crashes")
 }
 
 // workName replaces backticks, because the dashboard would show the text between them as a command that we advise.

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
@@ -20,7 +21,7 @@ var expiringKind = definition{
 	Meaning:   "At least a fifth of a receiver's deliveries keep expiring, and not because of a snooze or a rate per key.",
 	Reads:     expiryCauses,
 	Reporters: []reporter{expiring},
-	Buttons:   expiringButtons,
+	Links:     expiringButtons,
 }
 
 const (
@@ -118,10 +119,10 @@ func expiring(s *read.State) (found []Finding) {
 
 func causeOfExpiries(s *read.State, r *read.Receiver) (cause string, remedy Remedy) {
 	if c := expiryCauses.In(s)[r.Key]; c.fails {
-		return phrase.Brief(c.lastError), Remedy{
+		return phrase.Brief(c.lastError), advise(
 			"Their attempts don't succeed in time, so fix that error. To list the errors:",
-			"bridge errors" + command.ReceiverFlag(r.Key),
-		}
+			"bridge errors"+command.ReceiverFlag(r.Key),
+		)
 	}
 	if r.IsLimited() {
 		return r.Waits.Text + ".", limitRemedy(r)
@@ -135,15 +136,12 @@ func causeOfExpiries(s *read.State, r *read.Receiver) (cause string, remedy Reme
 		advice = "If slots are free while they wait, " + step + ". Otherwise, add slots or give the receiver its own lane. "
 	}
 	slots, busy := s.Slots(r.Lane)
-	return fmt.Sprintf("They don't start in time. The lane is using %d of its %d worker slots.", busy, slots), Remedy{
-		advice + "To see how many slots you need:",
+	return fmt.Sprintf("They don't start in time. The lane is using %d of its %d worker slots.", busy, slots), advise(
+		advice+"To see how many slots you need:",
 		command.SizeLive(r.Lane),
-	}
+	)
 }
 
-func expiringButtons(f Finding) []Button {
-	return []Button{
-		{"Show the deliveries", f.page("deliveries", "status:cancelled"), Everyone},
-		{"Show the receiver", "receiver?name=" + url.QueryEscape(f.Receiver()), Everyone},
-	}
+func expiringButtons(f Finding) []command.Button {
+	return append(f.list("Show the deliveries", waybill.Cancelled), linkTo("Show the receiver", "receiver?name="+url.QueryEscape(f.Receiver()))...)
 }

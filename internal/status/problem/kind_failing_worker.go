@@ -60,15 +60,13 @@ func brokenWorkers(s *read.State, open []*read.Receiver) (found []Finding) {
 			continue
 		}
 		found = append(found, causeOf(r, Finding{
-			Kind: Failing, Since: w.Since, Deliveries: max(1, r.Retrying+r.Failed), RetryNow: r.Failed == 0,
+			Kind: Failing, Since: w.Since, Deliveries: max(1, r.Retrying+r.Failed),
 			What: fmt.Sprintf("%s is failing on the worker %s: its last %s runs failed, while %s of %s succeeded on other workers",
 				r.Name, phrase.ProcessName(w.ID), words.Grouped(w.Failed),
 				words.Grouped(w.OthersSucceeded), words.Grouped(w.OthersSucceeded+w.OthersFailed)),
 			Details: []string{phrase.Brief(w.lastError)},
-			Remedy: Remedy{
-				Advice:  "Check that worker's release, settings and network. Once you have fixed or stopped it, retry:",
-				Command: command.RetryNow(r.Key),
-			},
+			Remedy: do("Check that worker's release, settings and network. Once you have fixed or stopped it, retry:",
+				command.RetryNow(r.Key, "")),
 		}))
 	}
 	return found

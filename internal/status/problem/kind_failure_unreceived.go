@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/text/escape"
-	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -23,9 +22,13 @@ var failureUnreceivedKind = definition{
 	Meaning:   "Deliveries have failed for good, and their failure event either couldn't be fired or has no receiver.",
 	Reads:     unreceivedEvents,
 	Reporters: []reporter{unreceived},
-	Remedy: forReceiver("Fix the cause, then retry the deliveries. Any that fail again will fire the failure event:",
-		retryUnreceived),
-	Buttons: unreceivedButtons,
+	Remedy: func(f Finding) Remedy {
+		const advice = "Fix the cause, then retry the deliveries. Any that fail again will fire the failure event:"
+		return do(f.say(advice), command.Retry(unreceivedOf(f, ""))).or(command.Dismiss(unreceivedOf(f, "")))
+	},
+	Links: func(f Finding) []command.Button {
+		return linkTo(f.say("Show the deliveries"), command.List(unreceivedOf(f, waybill.Failed)).Path())
+	},
 }
 
 var unreceivedEvents = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) ([]failure.Unreceived, error) {
@@ -55,16 +58,6 @@ func unreceived(s *read.State) (found []Finding) {
 	return found
 }
 
-// retryUnreceived is command.RetryFailed for the deliveries with a failure event that no receiver got.
-func retryUnreceived(receiver string) string {
-	return command.RetryFailed(receiver) + " --error " + escape.Shell(stored.Unreceived)
-}
-
-func unreceivedButtons(f Finding) []Button {
-	const search = `status:failed error:"` + stored.Unreceived + `"`
-	return []Button{
-		{"Retry " + words.Grouped(f.Deliveries) + " failed", f.page("retry", search), Operators},
-		{f.say("Show the deliveries"), f.page("deliveries", search), Everyone},
-		{"Dismiss", f.page("cancel", search), Operators},
-	}
+func unreceivedOf(f Finding, status waybill.Status) store.Filter {
+	return store.Filter{Status: status, Receiver: f.Receiver(), Error: stored.Unreceived}
 }

@@ -35,7 +35,7 @@ func stoppedInboxes(s *read.State) (found []Finding) {
 			Details: []string{pause.Reason},
 			Remedy: Remedy{
 				Advice:  "That message and the later ones are still in RabbitMQ. Once you have dealt with it, let the inbox go on:",
-				Command: s.ResumeCommand(pause),
+				Command: read.Resume(pause).String(),
 			},
 		})
 	}

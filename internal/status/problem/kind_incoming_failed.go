@@ -3,6 +3,7 @@ package problem
 import (
 	"fmt"
 
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -16,7 +17,7 @@ var incomingFailedKind = definition{
 	Reporters: []reporter{failedIncoming},
 	Remedy: always("Relays retry these rows every minute. Fix the cause, or delete the rows. To list them:",
 		"bridge incoming --failed"),
-	Buttons: failedIncomingButtons,
+	Links: failedIncomingButtons,
 }
 
 func failedIncoming(s *read.State) []Finding {
@@ -32,6 +33,6 @@ func failedIncoming(s *read.State) []Finding {
 	}}
 }
 
-func failedIncomingButtons(Finding) []Button {
-	return []Button{{"Show the rows", "incoming?failed=true", Everyone}, {"Retry them now", "retry_incoming", Operators}}
+func failedIncomingButtons(Finding) []command.Button {
+	return append(linkTo("Show the rows", "incoming?failed=true"), linkTo("Retry them now", "retry_incoming")...)
 }

@@ -18,9 +18,10 @@ var isolatedKind = definition{
 	Kind:    Isolated,
 	Meaning: "Deliveries have lost three runs, so they are waiting to run one at a time.",
 	Reads:   isolatedRows,
-	Remedy: forReceiver("This ends by itself. If you know that they didn't cause the crashes, run them all now:",
-		command.RetryNow),
-	Buttons: showDeliveries,
+	Remedy: func(f Finding) Remedy {
+		return do("This ends by itself. If you know that they didn't cause the crashes, run them all now:", command.RetryNow(f.Receiver(), ""))
+	},
+	Links: showDeliveries,
 }
 
 var isolatedRows = read.NewFact(readIsolated)
@@ -51,8 +52,8 @@ func isolated(s *read.State, open []*read.Receiver) (found []Finding) {
 		explained := read.Where(open, func(o *read.Receiver) bool { return o == r && !s.WaitsFor(r, read.LateAfter) })
 		found = append(found, about(r, Finding{
 			Kind: Isolated, Explains: read.KeysOf(explained), Since: since, Deliveries: int64(len(rows)),
-			RetryNow: true, Stalled: true,
-			What: fmt.Sprintf("%s has %s waiting to run one at a time", r.Name, r.Nouns().Count(int64(len(rows)), "delivery", "deliveries")),
+			Stalled: true,
+			What:    fmt.Sprintf("%s has %s waiting to run one at a time", r.Name, r.Nouns().Count(int64(len(rows)), "delivery", "deliveries")),
 			Details: []string{"Each has had at least three runs that ended without an outcome. " +
 				r.Nouns().Say("Workers keep such deliveries apart, in case one of them causes crashes.")},
 		}))

@@ -21,8 +21,8 @@ var lateKind = definition{
 		"at least 30 more minutes to clear, or for " +
 		"2 minutes for messages that don't reach the workers, or they have made no progress for 10 minutes. Any other " +
 		"unexplained delay is reported here too.",
-	Reads:   links,
-	Buttons: showDeliveries,
+	Reads: links,
+	Links: showDeliveries,
 }
 
 // stuck finds deliveries that have been due for ten minutes, and names the step that does not happen.
@@ -44,7 +44,7 @@ func stuck(s *read.State, open []*read.Receiver) (found []Finding) {
 			Details: []string{cause},
 			Remedy: Remedy{
 				Advice:  r.Nouns().Say("Nothing is lost. Check the logs for details. To list the deliveries:"),
-				Command: command.List(status, r.Key),
+				Command: listOf(status, r.Key).String(),
 			},
 		}))
 	}
@@ -195,7 +195,7 @@ func overdue(s *read.State, open []*read.Receiver) (found []Finding) {
 			Details: []string{phrase.Brief(r.LastError)},
 			Remedy: Remedy{
 				Advice:  "Nothing is lost. Use `bridge show` on one of them to see why it is waiting. To list them:",
-				Command: command.List(oldestStatus(r), r.Key),
+				Command: listOf(oldestStatus(r), r.Key).String(),
 			},
 		}))
 	}

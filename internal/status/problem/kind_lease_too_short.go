@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/words"
@@ -21,7 +22,7 @@ var leaseTooShortKind = definition{
 	Reporters: []reporter{shortLeases},
 	Remedy: forLane("These messages are sent twice, which wastes the workers' time. To measure how long the lease should be:",
 		sizeLane),
-	Buttons: sizingButton,
+	Links: sizingButton,
 }
 
 // staleSpan is the time in which stale messages count.
@@ -75,12 +76,12 @@ func shortLeases(s *read.State) (found []Finding) {
 }
 
 func forLane(advice string, line func(lane string) string) func(Finding) Remedy {
-	return func(f Finding) Remedy { return Remedy{advice, line(f.Lane)} }
+	return func(f Finding) Remedy { return advise(advice, line(f.Lane)) }
 }
 
 // sizeLane measures the queue lease that a running lane needs.
 func sizeLane(lane string) string { return "bridge size --live --lane " + escape.Shell(lane) }
 
-func sizingButton(f Finding) []Button {
-	return []Button{{"Size the lease", "sizing/" + url.PathEscape(f.Lane), Everyone}}
+func sizingButton(f Finding) []command.Button {
+	return linkTo("Size the lease", "sizing/"+url.PathEscape(f.Lane))
 }

@@ -18,7 +18,7 @@ var limitedKind = definition{
 	Kind:    Limited,
 	Meaning: "Deliveries have been waiting for 5 minutes because of a limit, and the backlog is growing.",
 	Reads:   justFreed,
-	Buttons: showLimits,
+	Links:   showLimits,
 }
 
 // justFreed has the growing backlogs for which an operator may just have freed a blocked or paused key. Their
@@ -67,15 +67,15 @@ func waitsForEndpoints(r *read.Receiver) bool {
 // limitRemedy only advises a change of the limits if an operator can raise the one that the deliveries are waiting for.
 func limitRemedy(r *read.Receiver) Remedy {
 	if r.Waits.Reason == flow.Order || r.Waits.Reason == flow.Deferred {
-		return Remedy{
+		return advise(
 			"Adding workers won't help, but shorter runs or more distinct keys will. To see what is running:", command.Running,
-		}
+		)
 	}
-	return Remedy{
+	return advise(
 		"Adding workers won't help. This command shows the limits, and has flags to change them:", command.Limits(r.Key),
-	}
+	)
 }
 
-func showLimits(f Finding) []Button {
-	return []Button{{"Show the limits", f.page("limits", ""), Everyone}}
+func showLimits(f Finding) []command.Button {
+	return linkTo("Show the limits", "limits?"+f.form().Encode())
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/killed"
@@ -25,10 +26,11 @@ var lostRunsKind = definition{
 	Unless: func(v Verdict, _ Finding) bool { // a crashing worker would only lose them again
 		return v.has(Crashing) || v.has(WritesRefused)
 	},
-	Remedy: forReceiver("A worker that has only lost its connection may still be running them. "+
-		"If you are sure that it is gone, release them now:",
-		command.RetryLost),
-	Buttons: lostButtons,
+	Remedy: func(f Finding) Remedy {
+		return do("A worker that has only lost its connection may still be running them. "+
+			"If you are sure that it is gone, release them now:", command.RetryLost(command.To(f.Receiver())))
+	},
+	Links: func(f Finding) []command.Button { return f.list("Show running deliveries", waybill.Running) },
 }
 
 // asideRuns has each receiver's lost runs that are waiting out their leases as pending rows.
@@ -87,13 +89,4 @@ func lostRuns(s *read.State, open []*read.Receiver) (found []Finding) {
 		}))
 	}
 	return found
-}
-
-func lostButtons(f Finding) []Button {
-	form := f.form()
-	form.Set("lost", "true")
-	return []Button{
-		{"Release lost runs", "retry?" + form.Encode(), Operators},
-		{f.say("Show running deliveries"), f.page("deliveries", "status:running"), Everyone},
-	}
 }

@@ -79,7 +79,7 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 			moving += ", whose later events it only gets with Subscribe"
 		}
 		found[i].Otherwise = "If " + c.Service + " is the new name of the service " + c.Owner + ", run `" + c.Rename() + "`"
-		found[i].Remedy = Remedy{moving + ":", c.HandOver()}
+		found[i].Remedy = advise(moving+":", c.HandOver())
 		if noun == "queue" && len(found[i].Receivers) > 0 {
 			line := "If the tasks are meant for " + c.Owner + ", add `" + c.ServedBy() + "` to the OutboxOptions of the programs that enqueue them"
 			passOn := c.MoveTo(escape.Shell(name))
@@ -88,8 +88,8 @@ func takenNames(s *read.State, _ []*read.Receiver) (found []Finding) {
 			} else {
 				// This service has never tried to serve the queue, so taking the name away would stop everybody's tasks.
 				found[i].Details = []string{advice}
-				found[i].Remedy = Remedy{line + ". The waiting ones then run too, unless they have named another service. " +
-					"To pass them on right away:", passOn}
+				found[i].Remedy = advise(line+". The waiting ones then run too, unless they have named another service. "+
+					"To pass them on right away:", passOn)
 			}
 		}
 		if len(found[i].Receivers) > 0 && s.Owners.HasMoved(c.Name, c.Service) {

@@ -16,7 +16,7 @@ var noStandbyKind = definition{
 	Effect:  StopsClaims,
 	Remedy: always("Nothing is lost. Start the standby, or change that setting. To list the connected standbys:",
 		command.PSQL("SELECT application_name, state, sync_state FROM pg_stat_replication")),
-	Buttons: showDeliveries,
+	Links: showDeliveries,
 }
 
 // noStandby explains the wait of every receiver, because no take or outcome can commit.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
@@ -15,7 +16,6 @@ var pausedKind = definition{
 	Kind:      Paused,
 	Meaning:   "Deliveries are waiting because of a pause that started more than a day ago.",
 	Reporters: []reporter{forgottenPauses, forgottenKeyPauses},
-	Buttons:   resumeButton,
 }
 
 const resumeAdvice = ". If you no longer need the pause, end it:"
@@ -45,7 +45,7 @@ func forgottenPauses(s *read.State) (found []Finding) {
 			Kind: Paused, Receivers: []string{pause.Receiver}, Lane: pause.Lane,
 			Since: pause.Since, Deliveries: deliveries,
 			What:   pausedText(s, subject, pause.Since, pause.By, pause.Reason),
-			Remedy: Remedy{Advice: wait + resumeAdvice, Command: s.ResumeCommand(pause)},
+			Remedy: do(wait+resumeAdvice, read.Resume(pause)),
 		})
 	}
 	return found
@@ -60,23 +60,10 @@ func forgottenKeyPauses(s *read.State) (found []Finding) {
 			found = append(found, about(r, Finding{
 				Kind: Paused, Since: pause.Since, Deliveries: pause.Waiting, Target: pause.Target,
 				What: pausedText(s, phrase.KeyOf(r.Key, pause.Target), pause.Since, pause.By, pause.Reason),
-				Remedy: Remedy{
-					Advice:  r.Nouns().Count(pause.Waiting, "delivery is", "deliveries are") + " waiting" + resumeAdvice,
-					Command: pause.Fix,
-				},
+				Remedy: do(r.Nouns().Count(pause.Waiting, "delivery is", "deliveries are")+" waiting"+resumeAdvice,
+					command.ResumeKey(r.Key, pause.Target)),
 			}))
 		}
 	}
 	return found
-}
-
-func resumeButton(f Finding) []Button {
-	form := f.form()
-	if f.Receiver() == "" {
-		form.Set("lane", f.Lane)
-	}
-	if f.Target != "" {
-		form.Set("target", f.Target)
-	}
-	return []Button{{"Resume", "resume?" + form.Encode(), Operators}}
 }

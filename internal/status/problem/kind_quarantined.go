@@ -15,21 +15,19 @@ const Quarantined Kind = "quarantined"
 var quarantinedKind = definition{
 	Kind:    Quarantined,
 	Meaning: "Workers have paused a receiver or task type that seems to crash them.",
-	Buttons: resumeButton,
 }
 
 // quarantined reports each hold for as long as it lasts, because the workers look healthy in that time.
 func quarantined(s *read.State, open []*read.Receiver) (found []Finding) {
-	hold := func(r *read.Receiver, taskType, reason string, until time.Time, resume string) Finding {
+	hold := func(r *read.Receiver, taskType, reason string, until time.Time, resume command.Action) Finding {
 		name := workName(store.WorkKind{Receiver: r.Key, TaskType: taskType})
 		return about(r, Finding{
 			Kind: Quarantined, Target: taskType,
 			What: fmt.Sprintf("%s is quarantined until %s: %s", name, s.Clock(until), phrase.Brief(reason)),
-			Remedy: Remedy{
-				"Check the workers' logs for the cause. " +
-					"Another build of the program ends the quarantine, if it has that option too. " +
-					"After any other repair, end it yourself:", resume,
-			},
+			Remedy: do(
+				"Check the workers' logs for the cause. "+
+					"Another build of the program ends the quarantine, if it has that option too. "+
+					"After any other repair, end it yourself:", resume),
 		})
 	}
 	for _, r := range s.Receivers {
@@ -41,7 +39,7 @@ func quarantined(s *read.State, open []*read.Receiver) (found []Finding) {
 		}
 		for _, p := range r.Waits.PausedKeys {
 			if r.Flow.Pauses[p.Target].Cause == store.Quarantined {
-				f := hold(r, p.Target, p.Reason, p.Until, p.Fix)
+				f := hold(r, p.Target, p.Reason, p.Until, command.ResumeKey(r.Key, p.Target))
 				f.Since, f.Deliveries = p.Since, p.Waiting
 				found = append(found, f)
 			}

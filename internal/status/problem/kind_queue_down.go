@@ -17,7 +17,7 @@ var queueDownKind = definition{
 	Meaning: "Relays or workers can't use the queue.",
 	Effect:  StopsClaims,
 	Remedy:  always("Nothing is lost. Fix the queue, then watch the backlog drain:", command.WatchStatus),
-	Buttons: showDeliveries,
+	Links:   showDeliveries,
 }
 
 // queueDown finds lanes whose relays, or else whose workers, report that the queue does not work.

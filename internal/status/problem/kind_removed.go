@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/store"
 )
 
 const Removed Kind = "removed"
@@ -16,7 +18,6 @@ var removedKind = definition{
 	Kind:      Removed,
 	Meaning:   "A receiver was removed while it still had deliveries that were due, and those have been cancelled.",
 	Reporters: []reporter{removedWork},
-	Buttons:   dismissButton,
 }
 
 const CameBack Kind = "came_back"
@@ -25,13 +26,13 @@ var cameBackKind = definition{
 	Kind:      CameBack,
 	Meaning:   "A receiver that was removed is running again, and it hasn't got the events from the time in between.",
 	Reporters: []reporter{gaps},
-	Buttons:   dismissButton, // a replay alone would pass over the cancelled deliveries
 }
 
 func removedWork(s *read.State) (found []Finding) {
 	u := unmatchedRows.In(s)
 	for _, o := range joinOpen(u.Open, func(o unmatched.Open) ([3]string, bool) { return [3]string{o.Receiver}, o.Cause == unmatched.Removed }) {
 		last, _, _ := u.Known.Records.Removal(o.Receiver)
+		dismiss := command.Action{Verb: command.ToDismiss, Kind: string(Removed), Filter: command.To(o.Receiver)}
 		advice := "To run them, deploy the receiver again, and then retry them:"
 		if !u.Known.Records.IsRemoved(o.Receiver) {
 			advice = "To run them, retry them:"
@@ -40,10 +41,7 @@ func removedWork(s *read.State) (found []Finding) {
 			Kind: Removed, Receivers: []string{o.Receiver}, Since: last.At, Deliveries: o.Events,
 			What: fmt.Sprintf("%s was removed at %s, before it had run %s, the oldest from %s",
 				o.Receiver, s.Clock(last.At), countEvents(o), s.Clock(o.Since)),
-			Remedy: Remedy{
-				Advice:  "If you don't need them, run `bridge dismiss removed" + command.ReceiverFlag(o.Receiver) + "`. " + advice,
-				Command: retryRemoved(o.Receiver, last),
-			},
+			Remedy: do("If you don't need them, run `"+dismiss.String()+"`. "+advice, retryRemoved(o.Receiver, last)).or(dismiss),
 		})
 	}
 	return found
@@ -54,7 +52,8 @@ func gaps(s *read.State) (found []Finding) {
 	for _, fact := range records.Facts(owners.RemovedKind) {
 		if last, _, _ := records.Removal(fact.Name); records.HasGap(fact.Name) && s.Renames[fact.Name] == "" {
 			// A replay passes over an event whose delivery has been cancelled.
-			repair := command.All(retryRemoved(fact.Name, last), "bridge replay"+command.ReceiverFlag(fact.Name)+command.SinceFlag(last.GapSince))
+			replay := command.Action{Verb: command.ToReplay, Receivers: []string{fact.Name}}.From(last.GapSince)
+			dismiss := command.Action{Verb: command.ToDismiss, Kind: string(CameBack), Filter: command.To(fact.Name)}
 			order := ""
 			if records.Receiver(fact.Name).Ordered {
 				order = "It is ordered, and those events would now run after the ones that it has got since its return."
@@ -63,11 +62,8 @@ func gaps(s *read.State) (found []Finding) {
 				Details: []string{order},
 				Kind:    CameBack, Receivers: []string{fact.Name}, Since: last.GapSince,
 				What: fmt.Sprintf("%s is back after its removal at %s, and hasn't got the events from that gap", fact.Name, s.Clock(last.At)),
-				Remedy: Remedy{
-					Advice: "If it doesn't need them, run `bridge dismiss came_back" + command.ReceiverFlag(fact.Name) + "`. " +
-						"Otherwise, retry what the removal has cancelled, and replay the rest:",
-					Command: repair,
-				},
+				Remedy: do("If it doesn't need them, run `"+dismiss.String()+"`. "+
+					"Otherwise, retry what the removal has cancelled, and replay the rest:", retryRemoved(fact.Name, last), replay).or(dismiss),
 			})
 		}
 	}
@@ -75,10 +71,10 @@ func gaps(s *read.State) (found []Finding) {
 }
 
 // retryRemoved leaves out what has been cancelled for other reasons since the receiver's return.
-func retryRemoved(receiver string, last owners.Removal) string {
-	line := "bridge retry --status cancelled" + command.ReceiverFlag(receiver) + command.SinceFlag(last.At)
-	if last.Back.IsZero() {
-		return line
+func retryRemoved(receiver string, last owners.Removal) command.Action {
+	retry := command.Retry(store.Filter{Status: waybill.Cancelled, Receiver: receiver}).From(last.At)
+	if !last.Back.IsZero() {
+		retry.Until = last.Back.Add(time.Second).Truncate(time.Second)
 	}
-	return line + " --until " + last.Back.Add(time.Second).UTC().Format(time.RFC3339)
+	return retry
 }

@@ -26,7 +26,7 @@ var slotsHeldKind = definition{
 	Unless:    slotsAreReported,
 	Effect:    NamesState,
 	Remedy:    always("To see the slow runs:", command.Running),
-	Buttons:   showDeliveries,
+	Links:     showDeliveries,
 }
 
 // slotsHeld finds receivers with long runs that hold the slots of others. Workers pause them

@@ -19,7 +19,7 @@ var throttledKind = definition{
 	RetriesFailed: true,
 	Meaning:       "A destination is asking you to slow down, and deliveries have been waiting for 5 minutes.",
 	Effect:        NamesState,
-	Buttons:       showDeliveries,
+	Links:         showDeliveries,
 }
 
 // throttled finds receivers whose destination asks to wait. Workers pause them for that
@@ -35,25 +35,25 @@ func throttled(s *read.State, open []*read.Receiver) (found []Finding) {
 		}
 		what := r.Name + " is being throttled by its destination"
 		reason := r.LastError
-		fix := command.RetryNow(r.Key)
+		fix := command.Steps{command.RetryNow(r.Key, "")}
 		if r.Pause != nil {
 			what += ", so it is paused until " + s.Clock(r.Pause.Until)
 			reason = r.Pause.Reason
-			fix = command.All(command.Resume(r.Lane, r.Key), fix)
+			fix = command.Steps{command.Resume(r.Lane, r.Key), fix[0]}
 		} else if keys := r.Keys(flow.Deferred); keys > 0 {
 			what += " for " + words.Count(keys, "key", "keys")
 		}
 		advice := "Nothing is lost. To try again without waiting:"
 		if stored.AsynqQueue(r.Key) != "" {
-			advice = "Nothing is lost. Run `" + command.List("retrying", r.Key) + " --show-payload` to see the tasks that " +
+			advice = "Nothing is lost. Run `" + listOf(stored.Retrying, r.Key).String() + " --show-payload` to see the tasks that " +
 				"have returned Defer. To try again without waiting:"
 		}
 		since, deliveries, wait := waitSinceDue(s, r)
 		found = append(found, causeOf(r, Finding{
-			Kind: Throttled, Since: since, Deliveries: deliveries, RetryNow: true,
+			Kind: Throttled, Since: since, Deliveries: deliveries,
 			What:    what + ": " + wait,
 			Details: []string{phrase.Brief(reason)},
-			Remedy:  Remedy{Advice: advice, Command: fix},
+			Remedy:  do(advice, fix...),
 		}))
 	}
 	return found

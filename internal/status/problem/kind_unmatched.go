@@ -9,7 +9,6 @@ import (
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
@@ -21,7 +20,6 @@ var unmatchedKind = definition{
 	Meaning:   "Events were fired while no receiver of their service listened for their name, and no subscriber either.",
 	Reads:     unmatchedRows,
 	Reporters: []reporter{unmatchedEvents},
-	Buttons:   replayButtons,
 }
 
 var unmatchedRows = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (read.Unreceived, error) {
@@ -73,8 +71,8 @@ func countEvents(o unmatched.Open) string {
 func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Finding {
 	f := Finding{Kind: Unmatched, Event: o.Name, Since: o.Since, Deliveries: o.Events}
 	events, since := countEvents(o)+" named "+phrase.Brief(o.Name), s.Clock(o.Since)
-	dismiss := "bridge dismiss unmatched --event-name " + escape.Shell(o.Name)
-	ofName := " --event-name " + escape.Shell(o.Name) + command.SinceFlag(o.Since)
+	dismiss := command.Action{Verb: command.ToDismiss, Kind: string(Unmatched), EventName: o.Name}
+	replay := command.Action{Verb: command.ToReplay, EventName: o.Name}.From(o.Since) // not the events from before the problem
 	if o.Pruned > 0 {
 		f.Details = []string{fmt.Sprintf("Pruning has since deleted %d of these events or their payloads.", o.Pruned)}
 	}
@@ -88,27 +86,21 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 			deploy = "deploy its receiver. If a new one starts before " + s.Clock(o.NewUntil) + ", it gets the events by itself. " +
 				"After that, you have to replay them:"
 		}
-		f.Remedy = Remedy{
-			Advice: otherServices(u, o) + "If the name is wrong, fire the events again with the right one and run `" + dismiss + "`. " +
-				"If this event doesn't need a receiver, add --always to that command, or declare it with AllowUnmatched. Otherwise, " + deploy,
-			Command: "bridge replay --all-receivers" + ofName,
-		}
+		replay.AllReceivers = true
+		f.Remedy = do(otherServices(u, o)+"If the name is wrong, fire the events again with the right one and run `"+dismiss.String()+"`. "+
+			"If this event doesn't need a receiver, add --always to that command, or declare it with AllowUnmatched. Otherwise, "+deploy,
+			replay).or(dismiss)
 	case unmatched.Missed:
 		f.Receivers = []string{s.Renames.Current(o.Receiver)}
 		f.What = fmt.Sprintf("%s missed %s since %s", f.Receivers[0], events, since)
-		f.Remedy = Remedy{
-			Advice:  "If it doesn't need them, run `" + dismiss + "`. Otherwise, replay them:",
-			Command: "bridge replay" + command.ReceiverFlag(f.Receivers[0]) + ofName,
-		}
+		replay.Receivers = f.Receivers
+		f.Remedy = do("If it doesn't need them, run `"+dismiss.String()+"`. Otherwise, replay them:", replay).or(dismiss)
 	default:
 		f.What = fmt.Sprintf("%s got %s without a key since %s, so they may have run out of order", o.Receiver, events, since)
-		f.Remedy = Remedy{"Check the destination's data, then dismiss this problem:", dismiss}
+		f.Remedy = do("Check the destination's data, then dismiss this problem:", dismiss)
 	}
 	if o.Pruned == o.Events && !o.Partial && o.Cause != unmatched.Unordered {
-		f.Remedy = Remedy{"Fire the events again if you still need them, then dismiss this problem:", dismiss}
-	}
-	if f.Remedy.Command == dismiss {
-		f.IsBeyondRepair = true
+		f.Remedy = do("Fire the events again if you still need them, then dismiss this problem:", dismiss)
 	}
 	return f
 }

@@ -23,7 +23,7 @@ var unplannedKind = definition{
 	Reporters: []reporter{unplanned},
 	Unless:    allWritesRefused,
 	Remedy:    forReceiver("Nothing is lost, and the relay keeps trying. To list what is waiting:", listPending),
-	Buttons:   showDeliveries,
+	Links:     showDeliveries,
 }
 
 // unplanned finds events that a running relay does not plan for its subscriber. The deliveries of other events can
@@ -51,9 +51,7 @@ func unplanned(s *read.State) (found []Finding) {
 		}
 		if rows.Blocking != 0 && r.IsOrdered() {
 			events.Details[0] = fmt.Sprintf("All keys are waiting for delivery %d: %s", rows.Blocking, phrase.Brief(rows.Error))
-			events.Remedy = Remedy{
-				Advice: "Fix the cause, or skip that event:", Command: command.Cancel(rows.Blocking),
-			}
+			events.Remedy = do("Fix the cause, or skip that event:", command.Cancel(rows.Blocking))
 		} else if lostPlace {
 			events.What += "; later events are overtaking " + words.Count(rows.SetAside, "event", "events")
 		}
@@ -76,4 +74,4 @@ func placeholdersOf(s *read.State, receiver string) (combined subscription.Place
 	return combined
 }
 
-func listPending(receiver string) string { return command.List(waybill.Pending, receiver) }
+func listPending(receiver string) string { return listOf(waybill.Pending, receiver).String() }

@@ -23,7 +23,7 @@ var noRelayKind = definition{
 	Reporters: []reporter{workersTooOld},
 	Unless:    allWritesRefused,
 	Effect:    NamesState,
-	Buttons:   showDeliveries,
+	Links:     showDeliveries,
 }
 
 const NoWorker Kind = "no_worker"
@@ -32,7 +32,7 @@ var noWorkerKind = definition{
 	Kind:    NoWorker,
 	Meaning: "Deliveries have been waiting for 30 seconds, and no worker is running for their lane.",
 	Effect:  NamesState,
-	Buttons: showDeliveries,
+	Links:   showDeliveries,
 }
 
 const Undeclared Kind = "undeclared"
@@ -44,7 +44,7 @@ var undeclaredKind = definition{
 	Effect:  NamesState,
 	Remedy: always("Deploy the release or the receivers file that declares the receiver. To list the processes:",
 		command.Processes),
-	Buttons: showDeliveries,
+	Links: showDeliveries,
 }
 
 // lack is a missing process, or its missing declaration of a receiver.
@@ -176,7 +176,7 @@ func workersTooOld(s *read.State) (found []Finding) {
 			Kind: NoRelay, Lane: lane,
 			What:    "the lane " + lane + " only has a stock relay, which doesn't work with its workers of release 0.15.0",
 			Details: []string{"Schedules and some events are waiting, and the relay still follows the options of the newer release."},
-			Remedy:  Remedy{"Upgrade the workers, or replace the relay with your own program. To list the processes:", command.Processes},
+			Remedy:  advise("Upgrade the workers, or replace the relay with your own program. To list the processes:", command.Processes),
 		})
 	}
 	return found

@@ -20,7 +20,7 @@ var writesRefusedKind = definition{
 	Effect:  StopsClaims,
 	Remedy: always("Nothing is lost. Processes will resume automatically once they can write again. To watch for that:",
 		command.WatchStatus),
-	Buttons: showDeliveries,
+	Links: showDeliveries,
 }
 
 // writesRefused explains the wait of the receivers that a refused process serves. A process that cannot write may have

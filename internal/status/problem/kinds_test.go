@@ -115,8 +115,8 @@ func TestAlertsNameKnownKinds(t *testing.T) {
 
 func TestButtonNamesAQueue(t *testing.T) {
 	t.Parallel()
-	pause := failingButtons(Finding{Receivers: []string{"waybill.asynq.bulk"}, Down: true})[1]
-	if want := (Button{"Pause queue bulk", "pause?receiver=waybill.asynq.bulk", Operators}); pause != want {
-		t.Errorf("got %+v, want %+v", pause, want)
+	f := Finding{Kind: Failing, Remedy: do("", pause("waybill.asynq.bulk", "", ""))}
+	if got := f.Buttons()[1]; got.Text != "Pause queue bulk" || got.Path != "pause?receiver=waybill.asynq.bulk" {
+		t.Errorf("the button is %+v", got)
 	}
 }

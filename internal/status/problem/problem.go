@@ -1,7 +1,7 @@
 // Package problem finds the problems that a status reports, and says what to do about them.
 //
 // Each kind of problem has a file, kind_*.go, with what it reads from the store, how it is detected, its text, its remedy
-// and its buttons. Kinds that a single check tells apart share a file. To add a kind:
+// and its links. Kinds that a single check tells apart share a file. To add a kind:
 //
 //  1. Write its file. kind_batch_overdue.go is a short example that has every part.
 //  2. Add it to the list in kinds.go, according to its urgency.
@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
@@ -36,8 +37,8 @@ type definition struct {
 	Reporters []reporter                  // detect it, unless only explainers do
 	Unless    func(Verdict, Finding) bool // hides a finding that follows from a cause that an explainer has found
 	Effect    Effect
-	Remedy    func(Finding) Remedy   // for the findings that don't have their own
-	Buttons   func(Finding) []Button // for the dashboard, the most useful first
+	Remedy    func(Finding) Remedy           // for the findings that don't have their own
+	Links     func(Finding) []command.Button // to the dashboard's pages that show more
 	// RetriesFailed is set if its remedy can retry failed deliveries. The text then names their failure events.
 	RetriesFailed bool
 }
@@ -58,34 +59,17 @@ const (
 	StopsClaims
 )
 
-// Remedy is the command that helps.
-type Remedy struct {
-	Advice  string // whole sentences, the last of which leads to the command with a colon; can be empty
-	Command string
-}
-
-func always(advice, line string) func(Finding) Remedy {
-	return func(Finding) Remedy { return Remedy{advice, line} }
-}
-
-// forReceiver advises a command for the first receiver of a finding.
-func forReceiver(advice string, line func(receiver string) string) func(Finding) Remedy {
-	return func(f Finding) Remedy { return Remedy{f.say(advice), line(f.Receivers[0])} }
-}
-
 // Finding is one occurrence of a problem.
 type Finding struct {
-	Kind           Kind
-	Receivers      []string // can be empty
-	Lane           string   // empty if it concerns several
-	Since          time.Time
-	Deliveries     int64  // how many wait or failed because of it
-	Delivery       int64  // the one that holds up a single key or route
-	Batch          int64  // the one that is blocked
-	Target         string // the key that is paused
-	Event          string // the name that no receiver matches
-	IsBeyondRepair bool   // its events can only be dismissed
-	RetryNow       bool   // the command ends the wait of pending deliveries
+	Kind       Kind
+	Receivers  []string // can be empty
+	Lane       string   // empty if it concerns several
+	Since      time.Time
+	Deliveries int64  // how many wait or failed because of it
+	Delivery   int64  // the one that holds up a single key or route
+	Batch      int64  // the one that is blocked
+	Target     string // the key that is paused
+	Event      string // the name that no receiver matches
 
 	HasFired    bool // some of the receiver's failures have fired a failure event
 	Unavailable bool // the deliveries continue by themselves when their destination is back
@@ -113,24 +97,13 @@ func (f Finding) say(text string) string { return phrase.For(f.Receivers...).Say
 
 // Describe returns what is wrong, and the command that helps. advise is applied to the parts that have commands.
 func (f Finding) Describe(advise func(string) string) (text, command string) {
-	remedy := f.Remedy
-	if usual := f.Kind.definition().Remedy; remedy.Command == "" && usual != nil {
-		remedy = usual(f)
-	}
+	remedy := f.remedy()
 	if f.Otherwise != "" { // only the last line may have commands, because the others quote errors
 		remedy.Advice = f.Otherwise + ". Otherwise, " + strings.ToLower(remedy.Advice[:1]) + remedy.Advice[1:]
 	}
 	lines := slices.Concat([]string{f.What}, f.Details, []string{advise(remedy.Advice)})
 	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 	return strings.Join(lines, "\n"), advise(remedy.Command)
-}
-
-// Buttons returns the buttons of the dashboard.
-func (f Finding) Buttons() []Button {
-	if buttons := f.Kind.definition().Buttons; buttons != nil {
-		return buttons(f)
-	}
-	return nil
 }
 
 // Kinds returns all kinds, the most urgent first.

@@ -62,5 +62,5 @@ func BatchRetryWarning(ctx context.Context, st store.Store, id int64) (string, e
 			events = append(events, newest[0].FailureEvent)
 		}
 	}
-	return phrase.LeftOut(fmt.Sprint("failed deliveries in batch ", id), events...), err
+	return phrase.LeftOut(fmt.Sprint("failed deliveries in batch ", id), phrase.AddHandled, events...), err
 }

@@ -179,3 +179,12 @@ func quotedReceiver(key string) string {
 func UnknownLane(lane string, known []string) error {
 	return input.NotFoundf("there is no lane %q: use one of %s", lane, strings.Join(known, ", "))
 }
+
+// CheckPeriod refuses a period that ends before it begins, because its empty result would look like a fact.
+func CheckPeriod(since, until time.Time) error {
+	if !until.IsZero() && until.Before(since) {
+		return input.Errorf("the period ends at %s UTC, before it begins at %s UTC: correct since or until",
+			until.UTC().Format(time.DateTime), since.UTC().Format(time.DateTime))
+	}
+	return nil
+}

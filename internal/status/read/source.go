@@ -3,18 +3,22 @@ package read
 import (
 	"cmp"
 
+	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/store"
 )
 
 // Source is what a report was calculated from. By embedding it, ops.Report carries it to package pages without making it
 // a part of its API.
 type Source struct {
-	state *State
-	store store.Store
+	state   *State
+	store   store.Store
+	buttons [][]command.Button // of each problem
 }
 
 // NewSource returns a value to embed.
-func NewSource(state *State, st store.Store) Source { return Source{state, st} }
+func NewSource(state *State, st store.Store, buttons [][]command.Button) Source {
+	return Source{state, st, buttons}
+}
 
 func (s Source) source() Source { return s }
 
@@ -23,3 +27,6 @@ func SourceOf(value interface{ source() Source }) (*State, store.Store) {
 	s := value.source()
 	return cmp.Or(s.state, new(State)), s.store
 }
+
+// ButtonsOf returns the buttons of each problem of a report.
+func ButtonsOf(value interface{ source() Source }) [][]command.Button { return value.source().buttons }

@@ -23,46 +23,58 @@ import (
 
 const cancelIDLayout = "20060102T150405.000000Z"
 
-// Cancel is ops.Cancel that also returns its id for ByUndo, if it has ended unfinished deliveries. Dismissed ones can't
-// become failed again, so that has no undo.
-func Cancel(
-	ctx context.Context, st store.Store, filter store.Filter, action ops.Action,
-) (cancelled, busy int, id string, err error) {
+// cancel is ops.Cancel with an undo, if it has ended unfinished deliveries. Dismissed ones can't become failed again, events
+// that were waiting for their first receiver leave nothing to retry, and neither does a payload that is deleted with the cancel.
+func cancel(ctx context.Context, st store.Store, filter store.Filter, how ops.Action) (did Result, err error) {
 	now, err := st.Now(ctx)
 	if err != nil {
-		return 0, 0, "", err
+		return did, err
 	}
 	dismissed := 0
-	if action.Failed && !action.DryRun {
+	if how.Failed && !how.DryRun {
 		failed := filter
 		failed.Status = waybill.Failed
 		if err := read.EachDelivery(ctx, st, failed, func(store.Delivery) { dismissed++ }); err != nil {
-			return 0, 0, "", err
+			return did, err
 		}
 	}
-	id = now.UTC().Format(cancelIDLayout)
-	cancelled, busy, err = ops.Cancel(waybill.WithCorrelation(ctx, id), st, filter, action)
-	if action.DryRun || filter.Status == waybill.Failed || cancelled <= dismissed {
-		return cancelled, busy, "", err
+	id := now.UTC().Format(cancelIDLayout)
+	did.Count, did.Busy, err = ops.Cancel(waybill.WithCorrelation(ctx, id), st, filter, how)
+	if how.DryRun || filter.Status == waybill.Failed || did.Count <= dismissed {
+		return did, err
 	}
-	if filter.Events != nil || filter.Batch != 0 { // events that were waiting for their first receiver leave nothing to retry
-		ended := store.Filter{Events: filter.Events, Batch: filter.Batch, Status: waybill.Cancelled, SettledSince: now, Limit: 1}
-		if found, failed := st.Deliveries(ctx, ended); failed == nil && len(found) == 0 {
-			id = ""
+	did.Undoable = did.Count - dismissed
+	filter.Status, filter.State, filter.Error, filter.Retriable = waybill.Cancelled, "", "", true
+	filter.Since, filter.Until = now, time.Time{}
+	if ended, failed := st.Matching(ctx, store.CountRequest{Filter: filter}); failed == nil {
+		if how.Running { // interrupted runs haven't ended yet
+			ended += did.Busy
 		}
+		did.Undoable = min(did.Undoable, ended-dismissed)
 	}
-	return cancelled, busy, id, err
+	if did.Undoable > 0 {
+		did.Undo = id
+	}
+	return did, err
 }
 
-// IsCancelID reports whether a record's correlation id is from Cancel.
+// WhatUndoes names the part of a cancel that its undo covers, as in "undo this".
+func (r Result) WhatUndoes() string {
+	if r.Undoable < r.Count {
+		return fmt.Sprintf("undo this for %s of the %s", words.Grouped(r.Undoable), words.Grouped(r.Count))
+	}
+	return "undo this"
+}
+
+// IsCancelID reports whether a record's correlation id is that of a cancel.
 func IsCancelID(id string) bool {
 	_, err := time.Parse(cancelIDLayout, id)
 	return err == nil
 }
 
-// ByUndo restricts a filter to the unfinished deliveries that a cancel has ended, except those that something else has ended
+// byUndo restricts a filter to the unfinished deliveries that a cancel has ended, except those that something else has ended
 // since. If some of the runs that it has interrupted haven't returned yet, the note says so.
-func ByUndo(ctx context.Context, st store.Store, id string, filter *store.Filter) (note string, err error) {
+func byUndo(ctx context.Context, st store.Store, id string, filter *store.Filter) (note string, err error) {
 	began, err := time.Parse(cancelIDLayout, id)
 	if err != nil {
 		return "", input.Errorf("%.100q isn't the id of a cancel: use the one that the cancel has printed", id)

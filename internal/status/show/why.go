@@ -45,9 +45,9 @@ func describe(now *read.Overview, d *Explained) (text, fix string) {
 	case waybill.Failed, waybill.Cancelled:
 		text = fmt.Sprintf(d.say("Not delivered to %s: %s at %s after %d of %d attempts"),
 			to, d.Status, now.UTC(d.SettledAt), d.Attempts, d.MaxAttempts)
-		fix = command.RetryAndWait(d.ID)
+		fix = command.RetryAndWait(d.ID, "")
 		if d.Status == waybill.Cancelled {
-			fix = command.RetryCancelled(d.ID)
+			fix = command.Retry(store.Filter{IDs: []int64{d.ID}, Status: waybill.Cancelled}).String()
 		}
 		if read.IsHandled(d.Delivery) { // a retry could ship what has been refunded
 			fix = command.ShowEvent(fmt.Sprint(d.EventID))
@@ -102,7 +102,7 @@ func describeRun(now *read.Overview, d *Explained) (text, fix string) {
 		text = fmt.Sprintf("%s started it at %s and then stopped sending heartbeats; it %s after %s",
 			worker, now.UTC(d.TakenAt), next, now.UTC(d.LeaseEndsAt))
 		if now.IsLost(d.ClaimedBy) {
-			text += now.Advise(", or after `bridge retry --lost" + command.Deliveries(d.ID) + "`")
+			text += now.Advise(", or after `" + command.RetryLost(command.One(d.ID)).String() + "`")
 		}
 		return text, command.Status
 	}
@@ -118,7 +118,7 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 		return describeUnplanned(now, d)
 	}
 	if d.BlockedBy != 0 {
-		return describeBlock(now, d), command.RetryAndWait(d.BlockedBy)
+		return describeBlock(now, d), command.RetryAndWait(d.BlockedBy, "")
 	}
 	if why, fix := missing(now, d.Receiver); why != "" {
 		return why, fix
@@ -129,14 +129,14 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 	if d.KeyPause != nil {
 		return d.KeyPause.Text, d.KeyPause.Fix
 	}
-	retry := command.RetryAndWait(d.ID)
+	retry := command.RetryAndWait(d.ID, "")
 	switch {
 	case killed.IsIsolated(d.Delivery) && (d.LastError == "" || slices.Contains(now.Isolated(), d.ID)):
 		return d.say("it may be what crashed its workers, and each worker runs only one such delivery at a time"),
-			command.Retry(d.ID) + " --now"
+			command.Retry(command.One(d.ID)).String() + " --now"
 	case killed.IsAside(d.Delivery) && d.AvailableAt.After(now.At): // a retry could only crash another worker
 		why = fmt.Sprintf("it may be what crashed its workers, so it is set aside until %s; "+
-			"if their logs point to it, fix the cause or run `%s`", now.UTC(d.AvailableAt), now.Advise(command.Cancel(d.ID)))
+			"if their logs point to it, fix the cause or run `%s`", now.UTC(d.AvailableAt), now.Advise(command.Cancel(d.ID).String()))
 		return why, command.Status
 	case read.IsNotRun(d.LastError):
 		reason := phrase.Brief(strings.TrimPrefix(d.LastError, store.NotRun))
@@ -209,7 +209,7 @@ func missing(now *read.Overview, receiver string) (why, fix string) {
 
 // describeBlock is for a delivery that blocks its key, or waits behind such a one.
 func describeBlock(now *read.Overview, d *Explained) string {
-	skip := "run `" + now.Advise(command.Dismiss(d.BlockedBy)) + "` to skip"
+	skip := "run `" + now.Advise(command.Dismiss(command.One(d.BlockedBy)).String()) + "` to skip"
 	if d.BlockedBy == d.ID {
 		return fmt.Sprintf("it is blocking its key, and %s waiting behind it; %s it",
 			phrase.For(d.Receiver).Count(d.Wait.Behind, "delivery is", "deliveries are"), skip)
@@ -228,7 +228,7 @@ func describeWait(now *read.Overview, d *Explained) (why, fix string) {
 	switch wait.Reason {
 	case flow.Order:
 		if wait.Delivery == 0 {
-			return due + d.say(" and is waiting for an earlier delivery with the same key"), command.ListKey(d.Receiver, d.Target)
+			return due + d.say(" and is waiting for an earlier delivery with the same key"), command.List(store.Filter{Receiver: d.Receiver, Target: d.Target}).String()
 		}
 		why = fmt.Sprintf("%s and is waiting for delivery %d, which has the same key and must run first", due, wait.Delivery)
 		return why, command.ShowDelivery(wait.Delivery)
@@ -243,7 +243,7 @@ func describeWait(now *read.Overview, d *Explained) (why, fix string) {
 			why = "the last call with this key failed or was deferred"
 		}
 		why += d.say(", so all deliveries with this key are postponed until ") + now.UTC(wait.Until)
-		return why, command.RetryKeyNow(d.Receiver, d.Target)
+		return why, command.RetryNow(d.Receiver, d.Target).String()
 	case flow.Share:
 		return due + " and is waiting because its key is already using its fair share of the slots", command.Running
 	}

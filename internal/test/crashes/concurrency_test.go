@@ -72,7 +72,7 @@ func TestRetryOfLostRunsFreesASuspectThatIsSetAside(t *testing.T) {
 			if text := fmt.Sprintf("%+v", report.Problems); !strings.Contains(text, "bridge --namespace waybill retry --lost --receiver video") {
 				b.Errorf("the problems are %s", text)
 			}
-			if n, err := ops.Retry(b.ctx, b.store, store.Filter{Receiver: "video"}, ops.Action{Lost: true}); n != 1 || err != nil {
+			if n, _, err := ops.Retry(b.ctx, b.store, store.Filter{Receiver: "video"}, ops.Action{Lost: true}); n != 1 || err != nil {
 				b.Errorf("retried %d, want 1: %v", n, err)
 			}
 			b.pass(10 * time.Second)

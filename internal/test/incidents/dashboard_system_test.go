@@ -17,7 +17,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/problem"
+	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/storage/housekeeping"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/incidents"
@@ -123,7 +123,7 @@ func compareWithStatus(t *testing.T, st store.Store, wanted ...string) {
 				if problem.Kind == "failing" && role >= web.Operate && strings.Contains(problem.Text, "has been down") {
 					shows(t, page, "Pause "+stored.ShownName(problem.Receiver))
 				}
-				shows(t, page, buttonsOf(problem, role)...)
+				shows(t, page, buttonsOf(status, problem, role)...)
 			}
 			if !payloads && marker.MatchString(page+api) {
 				t.Errorf("%+v sees a payload:\n%s\n%s", user, page, api)
@@ -159,14 +159,9 @@ func shows(t *testing.T, page string, parts ...string) {
 }
 
 // buttonsOf returns the labels of the buttons that a role should get for a problem.
-func buttonsOf(p ops.Problem, role web.Role) (labels []string) {
-	found := problem.Finding{
-		Kind: problem.Kind(p.Kind), Receivers: []string{p.Receiver}, Lane: p.Lane, Since: p.Since, Down: p.Down,
-		Deliveries: p.Deliveries, Delivery: p.Delivery, RetryNow: p.RetryNow, Target: p.Target, Event: p.Event,
-		Batch: p.Batch, Unavailable: p.Unavailable, IsBeyondRepair: p.IsBeyondRepair,
-	}
-	for _, button := range found.Buttons() {
-		if button.For == problem.Everyone || (button.For == problem.Operators) == (role >= web.Operate) {
+func buttonsOf(status *ops.Report, p ops.Problem, role web.Role) (labels []string) {
+	for _, button := range pages.Of(status).Buttons(p) {
+		if role >= web.Operate || strings.HasPrefix(button.Text, "Show") {
 			labels = append(labels, button.Text)
 		}
 	}

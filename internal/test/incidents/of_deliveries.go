@@ -72,6 +72,16 @@ var _ = register([]Incident{{
 	begin:  failForGood,
 	Advice: []Advice{{Command: "pause"}},
 }, {
+	Kind: problem.Failing, Cause: "some without attempts", setups: ordinary, Leaves: problem.Failed,
+	begin: func(s *Shop) {
+		s.ago(4 * time.Minute)
+		s.fire(12)
+		claims := s.take(s.claim(12))
+		s.end(claims[:4], failed)
+		s.end(claims[4:], refused)
+	},
+	Advice: []Advice{{Command: "pause"}},
+}, {
 	Kind: problem.Failing, Cause: "tasks without attempts", setups: outboxes, Leaves: problem.Failed,
 	begin: failForGood, repair: after(5 * time.Minute),
 	Advice: []Advice{{Command: "list --status failed", Shows: failed.Error}, {Command: "retry --queue", Delivers: 10}},

@@ -1,9 +1,11 @@
 package incidents
 
 import (
+	"encoding/json"
 	"fmt"
 
 	"github.com/waybill-go/waybill/internal/status/problem"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
 )
@@ -45,4 +47,33 @@ func (s *Shop) AddBystanders() (describe func() string) {
 		s.must(err)
 		return fmt.Sprintf("%+v\n%+v\n%d events", own, others, len(events))
 	}
+}
+
+// Describe returns all that an operator's action can change, without times.
+func (s *Shop) Describe() (text string) {
+	ctx := s.t.Context()
+	deliveries, err := s.program.Deliveries(ctx, store.Filter{Limit: -1})
+	s.must(err)
+	now, err := s.program.Now(ctx)
+	s.must(err)
+	for _, d := range deliveries {
+		waits := d.AvailableAt.After(now) || d.LeaseEndsAt.After(now)
+		text += fmt.Sprintln("delivery", d.ID, "of event", d.EventID, d.Status, d.Attempts, "waits:", waits)
+	}
+	records, err := s.program.Events(ctx, store.EventFilter{Name: read.ActionEvent})
+	s.must(err)
+	for _, record := range records {
+		var did struct {
+			Action             string
+			Deliveries, Events int
+		}
+		s.must(json.Unmarshal(record.Payload, &did))
+		text += fmt.Sprintf("%+v\n", did)
+	}
+	pauses, err := s.program.Pauses(ctx)
+	s.must(err)
+	for _, pause := range pauses {
+		text += fmt.Sprintln("pause of", pause.Lane, pause.Receiver, pause.Cause)
+	}
+	return text
 }

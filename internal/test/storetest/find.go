@@ -89,7 +89,7 @@ var errorsCases = []testCase{
 		b.SetClock(0)
 		b.cancel(store.Filter{Receiver: "a"}, 7, 0) // a cancelled delivery keeps its error, and it is not an attempt
 		now := b.now()
-		found, err := b.Store.Errors(b.ctx, now.Add(-150*time.Minute))
+		found, err := b.Store.Errors(b.ctx, now.Add(-150*time.Minute), time.Time{})
 		equal(b, "number of groups", len(valueOf(b, found, err)), 2)
 		near(b, "first", found[0].First, now.Add(-2*hour))
 		near(b, "last", found[0].Last, now)
@@ -97,13 +97,15 @@ var errorsCases = []testCase{
 			{Receiver: "a", Error: "connection refused", Attempts: 3, Failed: 1, First: found[0].First, Last: found[0].Last, Delivery: newest},
 			{Receiver: "b", Error: "connection refused", Attempts: 1, Failed: 1, First: found[1].First, Last: found[1].First, Delivery: other},
 		})
+		found, err = b.Store.Errors(b.ctx, now.Add(-150*time.Minute), now.Add(-90*time.Minute))
+		equal(b, "attempts until a time", valueOf(b, found, err)[0].Attempts+found[1].Attempts, 2)
 	}},
 	{"counts a failure that was retried since", func(b *testBundle) {
 		b.setup("a")
 		b.record(b.running(), store.Ack{Status: waybill.Failed, Error: "no answer"})
 		b.retry(store.Filter{}, 1)
 		b.record(b.takeNext("a"), succeeded)
-		found, err := b.Store.Errors(b.ctx, time.Time{})
+		found, err := b.Store.Errors(b.ctx, time.Time{}, time.Time{})
 		equal(b, "groups", len(valueOf(b, found, err)), 1)
 		equal(b, "attempts and failures", [2]int64{found[0].Attempts, found[0].Failed}, [2]int64{1, 1})
 	}},

@@ -129,7 +129,7 @@ var cancelCases = []testCase{
 		counts := b.counts()
 		equal(b, "failed deliveries of each receiver", [2]int64{counts["a failed"].Rows, counts["b failed"].Rows}, [2]int64{0, 1})
 		equal(b, "state of the other", b.delivery(other.ID).Status, waybill.Failed)
-		errors, err := b.Store.Errors(b.ctx, time.Time{})
+		errors, err := b.Store.Errors(b.ctx, time.Time{}, time.Time{})
 		equal(b, "errors that are still known", len(valueOf(b, errors, err)), 2)
 		equal(b, "answer to a repeated ack", b.ack(store.Ack{Message: d.Claim(), Status: waybill.Failed}), []store.AckResult{store.Recorded})
 		b.retry(store.Filter{Status: waybill.Failed, Receiver: "a"}, 0)

@@ -48,7 +48,7 @@ func TestRunOfAWorkerThatIsGoneIsOneProblem(t *testing.T) {
 			s.wantProblem("lost_runs", "retry --lost")
 			s.advance(5 * time.Minute)
 		}
-		if n := must(ops.Retry(s.Context(), s.tool, store.Filter{}, ops.Action{By: "ann", Lost: true}))(s); n != 1 {
+		if n := must(retriedOnly(ops.Retry(s.Context(), s.tool, store.Filter{}, ops.Action{By: "ann", Lost: true})))(s); n != 1 {
 			s.Fatalf("retried %d lost runs", n)
 		}
 		s.awaitRuns("a1")
@@ -120,3 +120,6 @@ func TestOutageOfTheQueueEndsInAnIdleLane(t *testing.T) {
 func (s *shop) asynqOn(server *services.Server) *asynq.Backend {
 	return must(asynq.New(services.NewRedisClient(s, server.URL), asynq.Options{Logger: s.logger, CheckInterval: time.Second}))(s)
 }
+
+// retriedOnly drops the number of handled failures from the results of ops.Retry.
+func retriedOnly(n, _ int, err error) (int, error) { return n, err }

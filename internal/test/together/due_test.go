@@ -103,7 +103,7 @@ func TestCancelOfScheduledWorkLeavesASubscribersDueWork(t *testing.T) {
 
 		// This is the repair that CHANGELOG.md advises.
 		n, _, err := ops.Cancel(s.Context(), s.tool, store.Filter{Receiver: "mail", Limit: 1}, byAnn)
-		if must(n, err)(s) != 1 || must(ops.Retry(s.Context(), s.tool, store.Filter{Receiver: "mail", Status: waybill.Cancelled}, byAnn))(s) != 1 {
+		if must(n, err)(s) != 1 || must(retriedOnly(ops.Retry(s.Context(), s.tool, store.Filter{Receiver: "mail", Status: waybill.Cancelled}, byAnn)))(s) != 1 {
 			s.Fatal("a cancelled placeholder was not retried")
 		}
 		s.start(mail)

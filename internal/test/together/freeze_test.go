@@ -96,7 +96,7 @@ func TestOrderHoldsThroughFreezes(t *testing.T) {
 						if !strings.Contains(d.LastError, "5 runs ended without an outcome") {
 							s.Fatalf("a delivery has failed: %+v", d)
 						}
-						must(ops.Retry(s.Context(), s.tool, store.Filter{IDs: []int64{d.ID}}, byAnn))(s)
+						must(retriedOnly(ops.Retry(s.Context(), s.tool, store.Filter{IDs: []int64{d.ID}}, byAnn)))(s)
 					}
 					if time.Since(began) > 20*time.Minute {
 						s.Fatalf("only these have run: %q\nthe status: %s", s.seen(), s.problems())

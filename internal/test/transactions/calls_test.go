@@ -130,7 +130,7 @@ var writes = map[string]func(s *shop) step{
 	},
 	"ops.Retry": func(s *shop) step {
 		filter := s.cancelled()
-		return func(ctx context.Context) error { return errOf(ops.Retry(ctx, s.store, filter, byAnn)) }
+		return func(ctx context.Context) error { return errOf(retriedOnly(ops.Retry(ctx, s.store, filter, byAnn))) }
 	},
 	"ops.Replay": func(s *shop) step {
 		events := s.undelivered()
@@ -478,3 +478,6 @@ func (s *shop) failIncoming() {
 	s.database.Exec(`INSERT INTO #incoming (name, payload, error, retry_at) VALUES ('placed', '{}', 'bad', ` +
 		s.database.Time(time.Now().Add(1000*time.Hour)) + `)`)
 }
+
+// retriedOnly drops the number of handled failures from the results of ops.Retry.
+func retriedOnly(n, _ int, err error) (int, error) { return n, err }

@@ -130,7 +130,7 @@ func TestFlowsOfFormat4(t *testing.T) {
 		})
 
 		p.start(160 * time.Minute)
-		retried, err := ops.Retry(b.Context(), p.store, store.Filter{Receiver: "ledger"}, ops.Action{By: "ann"})
+		retried, _, err := ops.Retry(b.Context(), p.store, store.Filter{Receiver: "ledger"}, ops.Action{By: "ann"})
 		b.must(err)
 		b.equal("retried", retried, 1)
 		p.expect(arrivals{

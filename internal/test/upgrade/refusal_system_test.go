@@ -126,7 +126,7 @@ func TestCallsRefuseOlderTables(t *testing.T) {
 				"ops.Status":   errorOf(ops.Status(ctx, st, nil)),
 				"ops.List":     listErr,
 				"ops.Delivery": errorOf(ops.Delivery(ctx, st, 1, true)),
-				"ops.Retry":    errorOf(ops.Retry(ctx, st, failed, ann)),
+				"ops.Retry":    errorOf(retriedOnly(ops.Retry(ctx, st, failed, ann))),
 				"ops.Cancel":   cancelErr,
 				"ops.Replay":   errorOf(ops.ReplayAll(ctx, st, ops.ReplayRequest{Receivers: []string{"pending"}, Events: store.EventFilter{IDs: []int64{1}}}, ann)),
 				"ops.Pause":    errorOf(ops.Pause(ctx, st, store.PauseRequest{Lane: "default", By: "ann", Reason: "a test"})),
@@ -264,3 +264,6 @@ func TestCommandsRefuseOlderTables(t *testing.T) {
 		})
 	})
 }
+
+// retriedOnly drops the number of handled failures from the results of ops.Retry.
+func retriedOnly(n, _ int, err error) (int, error) { return n, err }

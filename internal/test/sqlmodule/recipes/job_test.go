@@ -155,7 +155,7 @@ func TestLongJobContinuesWhenAnOperatorRetriesAfterDays(t *testing.T) {
 	eachWithJob(t, failForGoodOnce, func(b *testBundle, db *stores.Database) {
 		b.wantJob("failed, 10 of 30 pages, 70 lines, written: 10, twice: 0")
 		db.Advance(72 * time.Hour)
-		must(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Failed}, byAnn))
+		must(retriedOnly(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Failed}, byAnn)))
 		time.Sleep(time.Minute)
 		b.wantJob(wholeJob)
 	})
@@ -165,7 +165,7 @@ func TestLongJobStopsWithoutPages(t *testing.T) {
 	t.Parallel()
 	eachWithJob(t, failForGoodOnce, func(b *testBundle, db *stores.Database) {
 		db.Exec("UPDATE job SET pages = 0")
-		must(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Failed}, byAnn))
+		must(retriedOnly(ops.Retry(b.Context(), b.store, store.Filter{Status: waybill.Failed}, byAnn)))
 		time.Sleep(time.Minute)
 		b.wantJob("succeeded, 10 of 0 pages, 70 lines, written: 10, twice: 0")
 	})
@@ -210,3 +210,6 @@ func TestLongJobImportsAPageWithTwoEventsOnce(t *testing.T) {
 		b.wantJob(wholeJob)
 	})
 }
+
+// retriedOnly drops the number of handled failures from the results of ops.Retry.
+func retriedOnly(n, _ int, err error) (int, error) { return n, err }
