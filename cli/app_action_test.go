@@ -70,7 +70,7 @@ cancelled: 1
 to undo this: bridge retry --undo CANCEL
 $ bridge cancel 1 2 4 99
 cancelled: 2
-to undo this: bridge retry --undo CANCEL
+to undo this for 1 of the 2: bridge retry --undo CANCEL
 bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has finished
 exit status 1
 $ bridge cancel 1 2
@@ -233,7 +233,7 @@ receiver crm is resumed
 		b.session(`$ bridge resume --receiver crm
 receiver crm was not paused
 2 deliveries to crm are waiting for their next attempt
-next: bridge retry --now --receiver crm --status pending
+next: bridge retry --now --status pending --receiver crm
 $ bridge retry --now 1 99
 retried: 1
 bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has finished

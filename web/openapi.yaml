@@ -69,6 +69,7 @@ paths:
       summary: Why attempts have failed, most frequent first
       parameters:
         - {name: since, in: query, description: "30m, 7d, 06:33 or a date; 1h without it", schema: {type: string}}
+        - {$ref: "#/components/parameters/until"}
         - {$ref: "#/components/parameters/receiver"}
         - {$ref: "#/components/parameters/its_lane"}
       responses: {"200": {description: The causes, content: {application/json: {schema: {$ref: "#/components/schemas/web.Errors"}}}}}
@@ -215,6 +216,7 @@ paths:
       - {$ref: "#/components/parameters/events"}
       - {$ref: "#/components/parameters/event_name"}
       - {$ref: "#/components/parameters/since"}
+      - {$ref: "#/components/parameters/until"}
       - {$ref: "#/components/parameters/new_targets"}
       - {$ref: "#/components/parameters/reopen"}
       - {$ref: "#/components/parameters/early"}
@@ -345,6 +347,7 @@ paths:
       - {name: kind, in: query, required: true, description: of the problem, schema: {type: string, enum: [unmatched, removed, came_back]}}
       - {$ref: "#/components/parameters/receiver"}
       - {$ref: "#/components/parameters/event_name"}
+      - {name: always, in: query, description: also ignore future events with that name, schema: {type: boolean}}
       - {$ref: "#/components/parameters/set"}
       - {$ref: "#/components/parameters/reason"}
       - {$ref: "#/components/parameters/dry_run"}
@@ -407,7 +410,7 @@ components:
   parameters:
     range: {name: range, in: query, description: of the chart, schema: {enum: [hour, day, week], default: hour}}
     id: {name: id, in: path, required: true, schema: {type: integer}}
-    q: {name: q, in: query, description: "as in the search of the pages: status:failed receiver:mail.receipt since:1h", schema: {type: string}}
+    q: {name: q, in: query, description: "as in the search of the pages: status:failed receiver:mail.receipt since:2h until:1h", schema: {type: string}}
     ids: {name: id, in: query, description: deliveries, schema: {type: array, items: {type: integer}}}
     rows: {name: id, in: query, description: incoming rows, schema: {type: array, items: {type: integer}}}
     failed: {name: failed, in: query, description: only rows that cannot be fired, schema: {type: boolean}}
@@ -438,6 +441,7 @@ components:
     events: {name: event, in: query, description: "ids of events", schema: {type: array, items: {type: integer}}}
     event_name: {name: event_name, in: query, description: "only events with this name", schema: {type: string}}
     since: {name: since, in: query, description: "only events since 2d, 06:33 or a date", schema: {type: string}}
+    until: {name: until, in: query, description: "the end of that period, which it includes", schema: {type: string}}
     new_targets: {name: new_targets, in: query, description: "also targets that were added after the event", schema: {type: boolean}}
     reopen: {name: reopen, in: query, description: "also send settled deliveries again; needs event, event_name or since", schema: {type: boolean}}
     batch_size: {name: batch_size, in: query, description: "rows in each transaction", schema: {type: integer, minimum: 1}}

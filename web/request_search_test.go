@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -100,7 +101,10 @@ func TestASearchFindsWhatThePagesShow(t *testing.T) {
 func TestUntilEndsAPeriod(t *testing.T) {
 	reg := waybill.NewRegistry("shop")
 	reg.Add(waybill.Receiver{Key: "crm", Event: "order.placed", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	onEachStore(t, reg, func(b *testBundle, st store.Store) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		b, st := setup(t), db.Open(reg)
+		b.serve(st)
 		var times []string // before, between and after two events
 		for i := range 3 {
 			time.Sleep(5 * time.Millisecond)
