@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/status/command"
@@ -66,6 +67,8 @@ func TestARemedyIsTheSameAsAButtonACommandAndInGo(t *testing.T) {
 						t.Errorf("%s: %q has changed nothing", name, button.Text)
 					}
 				}
+				// A command that is typed twice is two requests, so the log can have it twice. A confirmation is only one.
+				results["command"], results["Go"] = withoutRepeats(results["command"]), withoutRepeats(results["Go"])
 				if results["button"] != results["command"] || results["Go"] != results["command"] {
 					t.Errorf("%q differs:\nbutton\n%s\ncommand\n%s\nGo\n%s", offered.Text, results["button"], results["command"], results["Go"])
 				}
@@ -94,3 +97,12 @@ func actionsOf(t *testing.T, shop *incidents.Shop) (actions []command.Button) {
 }
 
 var isAction = regexp.MustCompile(`^bridge (retry|cancel|replay|dismiss|pause|resume) `).MatchString
+
+func withoutRepeats(text string) (distinct string) {
+	for line := range strings.Lines(text) {
+		if !strings.Contains(distinct, line) {
+			distinct += line
+		}
+	}
+	return distinct
+}

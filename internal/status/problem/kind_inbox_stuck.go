@@ -33,10 +33,8 @@ func stoppedInboxes(s *read.State) (found []Finding) {
 			Kind: InboxStuck, Receivers: []string{stored.InboxPrefix + queue}, Lane: pause.Lane, Since: pause.Since,
 			What:    "the inbox of queue " + queue + " in the service " + service + " has stopped at a message",
 			Details: []string{pause.Reason},
-			Remedy: Remedy{
-				Advice:  "That message and the later ones are still in RabbitMQ. Once you have dealt with it, let the inbox go on:",
-				Command: read.Resume(pause).String(),
-			},
+			Remedy: do("That message and the later ones are still in RabbitMQ. Once you have dealt with it, let the inbox go on:",
+				read.Resume(pause)),
 		})
 	}
 	return found

@@ -78,7 +78,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		b.fire(3, video(0))
 		b.start(1)
 		b.pass(time.Minute)
-		b.wantProblem("crashing", "video (3 lost, 3 finished)", "Delivery 1 has lost 3 runs", "bridge --namespace waybill cancel delivery 1 --running")
+		b.wantProblem("crashing", "video (3 lost, 3 finished)", "Delivery 1 has lost 3 runs", "bridge --namespace waybill cancel --running delivery 1")
 		_, _, err := ops.Cancel(b.ctx, b.store, store.Filter{IDs: []int64{1}}, ops.Action{Running: true})
 		b.check(err)
 		b.wantNoProblem("crashing")

@@ -50,7 +50,7 @@ var _ = register([]Incident{{
 			s.run(succeeded)
 		})
 	}),
-	Advice: []Advice{{Command: "cancel delivery 1 --running"}},
+	Advice: []Advice{{Command: "cancel --running delivery 1"}},
 }, {
 	Kind: problem.Quarantined, Cause: "a receiver", setups: ordinary,
 	begin:  fireAgo(time.Minute, func(s *Shop) { s.pause(s.Receiver, store.Quarantined, time.Hour) }),
