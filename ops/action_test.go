@@ -108,7 +108,8 @@ func TestPrune(t *testing.T) {
 		pruned, err = ops.Prune(t.Context(), b, 24*time.Hour, 0, byAnn)
 		equal(t, "the rest", []any{pruned, err, b.count(store.Filter{})}, []any{store.Pruned{Events: 100, Attempts: 100, Failed: 100}, nil, 1})
 		equal(t, "first record", b.recorded()[0], map[string]any{
-			"action": "prune", "by": "ann@host", "reason": "the CRM is back", "events": 100.0, "filter": map[string]any{"older_than": "24h0m0s"},
+			"action": "prune", "by": "ann@host", "reason": "the CRM is back", "events": 100.0, "failed": 100.0,
+			"filter": map[string]any{"older_than": "1d", "unless": "an event has its own retention"},
 		})
 	})
 }

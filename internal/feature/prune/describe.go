@@ -93,5 +93,15 @@ func Describe(ctx context.Context, st store.Store, keep time.Duration) (lines []
 	} else {
 		add("events without a service", plan.Request.KeepOf(""))
 	}
-	return append(lines, "an event's own retention also applies, and its deliveries and finished batches go with it"), err
+	return append(lines, "an event's own retention also applies, and its deliveries and finished batches go with it",
+		"the log of actions stays for at least a year"), err
+}
+
+// Times returns the times that the plan applies, for its record in the log. It names the services if theirs differ.
+func (p Plan) Times() string {
+	times := recorded(p.Request.Keeps)
+	if distinct := slices.Compact(slices.Sorted(maps.Values(times))); len(distinct) > 1 {
+		return times.String()
+	}
+	return Span(p.Request.KeepOf(""))
 }

@@ -20,16 +20,17 @@ import (
 // An event with a failed delivery stays until someone has dealt with it, unless a program has declared how long to keep
 // it, which may be for privacy.
 
-// candidate is an event that may be one of those.
+// candidate is an event that may be one of those, or that stays because it is in the log of actions.
 type candidate struct {
 	id        int64
 	service   string
 	hasFailed bool // or is unmatched; nobody has dealt with it, and it has no retention of its own
+	isAction  bool // the record of one
 	changedAt time.Time
 }
 
 func (c candidate) isKept(request store.PruneRequest) bool {
-	return c.hasFailed && request.KeepsFailuresOf(c.service)
+	return (c.hasFailed && request.KeepsFailuresOf(c.service)) || (c.isAction && time.Since(c.changedAt) < ActionsKept)
 }
 
 func (c candidate) isOld(request store.PruneRequest) bool {
@@ -37,7 +38,7 @@ func (c candidate) isOld(request store.PruneRequest) bool {
 }
 
 func scanCandidate(r scan.Row, c *candidate) error {
-	return r.Scan(&c.id, &c.service, &c.hasFailed, scan.Time(&c.changedAt))
+	return r.Scan(&c.id, &c.service, &c.hasFailed, &c.isAction, scan.Time(&c.changedAt))
 }
 
 // keepFailures is plug.Feature.Keep. It still has the copies in Asynq's archive deleted, because Redis is no place for a

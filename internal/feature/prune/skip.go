@@ -17,12 +17,13 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Kept failures collect at the old end of the table, where each pass begins, and a relay that runs once would never get past
-// a million of them. So the store remembers the ranges of ids that have nothing else, and a pass jumps over those. A batch
-// that deletes nothing starts the search for such a range, which only reads, and takes much larger steps than a prune.
+// Kept failures and the records of actions collect at the old end of the table, where each pass begins, and a relay that runs
+// once would never get past a million of them. So the store remembers the ranges of ids that have nothing else, and a pass
+// jumps over those. A batch that deletes nothing starts the search for such a range, which only reads, and takes much larger
+// steps than a prune.
 //
-// Someone may deal with these failures later, so the ranges are read again once a week. That happens a part at a time, and
-// only after a pass has finished, so that it never delays the deletion of other events.
+// Someone may deal with these failures later, and a record's year ends, so the ranges are read again once a week. That happens
+// a part at a time, and only after a pass has finished, so that it never delays the deletion of other events.
 
 const (
 	keptRanges declared.Kind = "kept_ranges" // its name is empty, and its value is a skipList
@@ -40,7 +41,7 @@ type idRange struct {
 	Until int64 `json:"until"`
 }
 
-// skipList has the ranges in which all events are kept for their failures.
+// skipList has the ranges in which all events are kept failures or records of actions.
 type skipList struct {
 	Ranges    []idRange `json:"ranges"`     // in order, and with a gap between any two
 	Declared  []string  `json:"declared"`   // see store.PruneRequest
@@ -78,7 +79,7 @@ func (s *skipList) past(id int64) int64 {
 	return id
 }
 
-// search adds the kept failures that directly follow id. Recent ones don't count, because their copies in Redis have to
+// search adds the kept events that directly follow id. Recent ones don't count, because their copies in Redis have to
 // stay until they are old. An error only ends the search, since the pass can do without it.
 func (s *skipList) search(ctx context.Context, id int64) {
 	for limit := firstPage; ; limit = min(10*limit, largestPage) {

@@ -1,6 +1,10 @@
 package prune
 
 import (
+	"strconv"
+	"time"
+
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -21,11 +25,15 @@ type statements struct {
 	reopen         string // marks the failure events of the rows @ids as undelivered
 	// endsOfFailures return the service, the own Keep, the headers and the time of the oldest and the newest failure of @receiver.
 	endsOfFailures [2]string
+
+	actionsAmong string // returns the records of actions among the events @ids, and whether their year is still running
+	correctKeep  string // gives the records @ids that year as their own Keep, or none once it is over
 }
 
 // dialect has the parts in which the databases differ.
 type dialect struct {
 	prefix                               string
+	events, yearAgo                      string // the table with its primary key, and a time
 	inIDs                                string
 	bigint, text                         string // casts
 	failures                             string // the table and the condition for the index of failed deliveries
@@ -35,6 +43,10 @@ type dialect struct {
 	isUnmatched                          string
 }
 
+const isAction = `name = '` + stored.ActionEvent + `'`
+
+var yearInSeconds = strconv.Itoa(int(ActionsKept / time.Second))
+
 func statementsFor(d dialect) *statements {
 	historyOf := d.history + ` WHERE event_id = e.id`
 	// The groups save looking up the failure events again for each target of an event.
@@ -43,6 +55,7 @@ SELECT id, COALESCE(service, ''),
        keep_seconds IS NULL AND ((SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + `
             GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL
          OR ` + d.isUnmatched + `),
+       ` + isAction + `,
        COALESCE((SELECT max(ended_at) FROM ` + historyOf + `), recorded_at)
   FROM ` + d.prefix + `event AS e WHERE id `
 	undelivered := d.prefix + `event AS f
@@ -57,8 +70,8 @@ SELECT COALESCE(service, ''), COALESCE(keep_seconds, 0), CASE WHEN keep_seconds 
 		forget: `DELETE FROM ` + d.prefix + `declaration WHERE kind = @kind` + d.text + ` AND name = @name` + d.text,
 		oldest: `
 SELECT COALESCE((SELECT max(ended_at) FROM ` + d.prefix + `history WHERE event_id = e.id), recorded_at), COALESCE(keep_seconds, 0)
-  FROM (SELECT id, recorded_at, service, keep_seconds FROM ` + d.prefix + `event ORDER BY id LIMIT 1000) AS e
- WHERE service IS NULL AND NOT ` + d.isUnmatched + `
+  FROM (SELECT id, name, recorded_at, service, keep_seconds FROM ` + d.prefix + `event ORDER BY id LIMIT 1000) AS e
+ WHERE service IS NULL AND NOT ` + isAction + ` AND NOT ` + d.isUnmatched + `
    AND NOT EXISTS (SELECT 1 FROM ` + d.prefix + `delivery WHERE event_id = e.id)
    AND NOT EXISTS (SELECT 1 FROM ` + d.prefix + `history WHERE event_id = e.id AND outcome = 'failed')`,
 
@@ -73,12 +86,17 @@ SELECT h.id
    AND (gone.unknown > 0 OR h.delivery_id IN (SELECT ` + d.deliveryOf + ` FROM ` + undelivered + `))`,
 		reopen:         `UPDATE ` + d.prefix + `history SET failure_unreceived = NULL WHERE id ` + d.inIDs,
 		endsOfFailures: [2]string{end(`ASC`), end(`DESC`)},
+
+		actionsAmong: `SELECT id, recorded_at > ` + d.yearAgo + ` FROM ` + d.events + ` WHERE id ` + d.inIDs + ` AND ` + isAction,
+		correctKeep: `
+UPDATE ` + d.events + ` SET keep_seconds = CASE WHEN recorded_at > ` + d.yearAgo + ` THEN ` + yearInSeconds + ` END WHERE id ` + d.inIDs,
 	}
 }
 
 var feature = sqldb.NewFeature("prune",
 	statementsFor(dialect{
 		prefix: "waybill.", inIDs: `= ANY(@ids::bigint[])`, bigint: `::bigint`, text: `::text`,
+		events: `waybill.event`, yearAgo: `now() - ` + yearInSeconds + ` * interval '1 second'`,
 		history:   `waybill.history AS h`,
 		failures:  `waybill.history WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome || '' = 'failed' AND retried_at IS NULL`,
@@ -87,6 +105,7 @@ var feature = sqldb.NewFeature("prune",
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (@ids)`,
+		events: `waybill_event FORCE INDEX (PRIMARY)`, yearAgo: `@now - ` + yearInSeconds + ` * 1000000`,
 		history:   `waybill_history AS h FORCE INDEX (by_event)`,
 		failures:  `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
 		isFailed:  `is_failed = 1`,
@@ -95,6 +114,7 @@ var feature = sqldb.NewFeature("prune",
 	}),
 	statementsFor(dialect{
 		prefix: "waybill_", inIDs: `IN (SELECT value FROM json_each(@ids))`,
+		events: `waybill_event NOT INDEXED`, yearAgo: `@now - ` + yearInSeconds + ` * 1000000`,
 		history:   `waybill_history AS h INDEXED BY waybill_history_event`,
 		failures:  `waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome = 'failed' AND retried_at IS NULL`,
