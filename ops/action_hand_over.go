@@ -85,7 +85,10 @@ func HandOver(ctx context.Context, st store.Store, request HandOverRequest, acti
 	})
 	if err == nil && request.Schedule == "" && !request.Undo && !action.DryRun && clock.Sleep(ctx, firesInFlight) {
 		h.DB = st.Tables().Searching()
-		err = h.MoveAgain(ctx)
+		first := h.Moved
+		if err = h.MoveAgain(ctx); h.Moved > first {
+			err = cmp.Or(err, action.note(ctx, st, &recorded{Action: "hand-over", Filter: request, Events: int64(h.Moved - first)}))
+		}
 	}
 	if err != nil {
 		return 0, fmt.Errorf("hand over: %w", err)

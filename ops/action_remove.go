@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -67,5 +68,9 @@ func Remove(ctx context.Context, st store.Store, receiver string, action Action)
 		return 0, err
 	}
 	clock.Sleep(ctx, owners.FireNoticesAfter(st.Tables()))
-	return removal.Sweep(ctx, st, receiver)
+	swept, err := removal.Sweep(ctx, st, receiver)
+	if swept > cancelled { // programs have fired more before they noticed
+		err = cmp.Or(err, action.note(ctx, st, &recorded{Action: "remove", Filter: store.Filter{Receiver: receiver}, Deliveries: swept - cancelled}))
+	}
+	return swept, err
 }
