@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/secrets"
+	"github.com/waybill-go/waybill/ops"
 )
 
 var actionsSection = section{
@@ -31,10 +32,9 @@ type actionList struct {
 
 func actions(r *request) (_ any, err error) {
 	list := &actionList{Only: r.FormValue("action")}
-	if list.Actions, list.Next, err = pages.Actions(r.Context(), r.unconcealed, beforeParam.of(r)); err != nil {
+	if list.Actions, list.Next, err = pages.Actions(r.Context(), r.unconcealed, list.Only, beforeParam.of(r)); err != nil {
 		return nil, err
 	}
-	list.Actions = slices.DeleteFunc(list.Actions, func(a pages.Action) bool { return list.Only != "" && a.Action != list.Only })
 	for _, action := range list.Actions {
 		if _, searched := action.Filter["error"]; searched && !r.User.Payloads { // an error can quote a payload
 			action.Filter["error"] = []byte(`"` + secrets.Hidden + `"`)
@@ -44,7 +44,7 @@ func actions(r *request) (_ any, err error) {
 	return list, err
 }
 
-// Selection writes the filter of an action, as in "receiver: crm, status: failed".
+// Selection writes the filter and the options of an action, as in "receiver: crm, status: failed".
 func (*actionList) Selection(a pages.Action) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(a.Filter)) {
@@ -54,5 +54,27 @@ func (*actionList) Selection(a pages.Action) string {
 		}
 		parts = append(parts, strings.ReplaceAll(name, "_", " ")+": "+phrase.Brief(value))
 	}
+	for _, option := range []struct {
+		isSet bool
+		text  string
+	}{{a.Early, "including scheduled ones"}, {a.Running, "including running ones"}, {a.Lost, "only the runs of lost workers"}} {
+		if option.isSet {
+			parts = append(parts, option.text)
+		}
+	}
 	return strings.Join(parts, ", ")
+}
+
+// orLog is for a search such as action=retry by a user who may see payloads. It leads to the log if that has such actions,
+// unless the program's own events have that field too. The page of those then points to the log.
+func orLog(r *request, page *deliveriesPage, action string, log any) (any, error) {
+	records, _, err := pages.Actions(r.Context(), r.unconcealed, action, 0)
+	if len(records) == 0 {
+		return page, err
+	}
+	if !slices.ContainsFunc(page.Events, func(e ops.EventDetails) bool { return e.Name != stored.ActionEvent }) {
+		return log, nil
+	}
+	page.Note = strings.TrimPrefix(page.Note+"; the tab Actions shows who made each "+action+", and why", "; ")
+	return page, nil
 }

@@ -1,17 +1,13 @@
 package pages
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/status/actionlog"
 	"github.com/waybill-go/waybill/internal/status/selection"
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -25,35 +21,20 @@ type Action struct {
 	Filter     map[string]json.RawMessage `json:"filter,omitempty"`
 	Deliveries int64                      `json:"deliveries,omitempty"`
 	Events     int64                      `json:"events,omitempty"`
+	Reopened   int64                      `json:"reopened,omitempty"` // of the deliveries
+	Failed     int64                      `json:"failed,omitempty"`   // those of the pruned events that had a failed delivery
+	Payloads   int64                      `json:"payloads,omitempty"` // that a prune has deleted from other events
+	Early      bool                       `json:"early,omitempty"`
+	Running    bool                       `json:"running,omitempty"`
+	Lost       bool                       `json:"lost,omitempty"`
 	Undo       string                     `json:"undo,omitempty"` // the id of a cancel that can be undone
 }
 
-const (
-	shownActions    = 50
-	eventsPerSearch = 1_000_000 // no index has the names of events
-)
+const shownActions = 50
 
-// Actions returns a page of the records below an event's id, newest first, or of the newest ones for 0. next is the id for the
-// next page, or 0 if this is the last one. A page can be empty although older ones aren't.
-func Actions(ctx context.Context, st store.Store, before int64) (all []Action, next int64, err error) {
-	db := st.Tables().Searching()
-	find := func(text string, args named.Args) ([]int64, error) {
-		return sqldb.Find(ctx, db, "read the records of actions", scan.One[int64], text, args)
-	}
-	table := db.Name("event")
-	bounds, err := find(`SELECT COALESCE(min(id), 0) FROM `+table+` UNION ALL SELECT COALESCE(max(id), 0) FROM `+table, nil)
-	if err != nil {
-		return nil, 0, err
-	}
-	before = cmp.Or(before, slices.Max(bounds)+1)
-	next = before - eventsPerSearch
-	ids, err := find(`SELECT id FROM `+table+` WHERE name = '`+read.ActionEvent+`' AND id >= @from AND id < @before
-		ORDER BY id DESC LIMIT @limit`, named.Args{"from": next, "before": before, "limit": shownActions + 1})
-	if len(ids) > shownActions {
-		ids, next = ids[:shownActions], ids[shownActions-1]
-	} else if next <= slices.Min(bounds) {
-		next = 0
-	}
+// Actions returns a page of the log, as actionlog.Find selects it.
+func Actions(ctx context.Context, st store.Store, only string, before int64) (all []Action, next int64, err error) {
+	ids, next, err := actionlog.Find(ctx, st, only, before, shownActions)
 	if len(ids) == 0 {
 		return []Action{}, next, err
 	}
