@@ -1,0 +1,153 @@
+package erasure
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/base/jsonvalue"
+	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
+	"github.com/waybill-go/waybill/store"
+)
+
+// The stores' own searches only read the newest events, or else run as one statement, which times out on a large table.
+// An erasure has to look everywhere. So it reads each table in steps, in which the database only leaves out the rows that
+// can't match, and compares the rest in Go.
+
+// rowsPerStep is how many rows one statement of a search reads.
+const rowsPerStep = 20_000
+
+// Field is the column in which a Search looks.
+type Field string
+
+const (
+	Payload       Field = "payload"
+	DedupeKey     Field = "dedupe_key"
+	CorrelationID Field = "correlation_id"
+)
+
+// Search selects the events that have a value.
+type Search struct {
+	Field Field
+	Key   string // in the Payload, as in "customer.email"
+	Value string
+}
+
+// Matches is the result of a Search.
+type Matches struct {
+	Events            []int64
+	Incoming, Batches []int64 // rows whose event would match, but hasn't been fired yet
+	Unsearched        int     // events that have lost their payload, but still have something to erase
+}
+
+// Run reads the events last, so that it can't miss one that is fired meanwhile.
+func (s Search) Run(ctx context.Context, st store.Store) (m Matches, err error) {
+	db := st.Tables().Searching()
+	if err := db.CheckVisible(ctx, "incoming", "batch", "event"); err != nil {
+		return m, err
+	}
+	if m.Batches, err = s.in(ctx, db, "batch", "next_event", s.matchesCompletion, nil); err != nil {
+		return m, err
+	}
+	if m.Incoming, err = s.in(ctx, db, "incoming", s.Field, s.matches, nil); err != nil {
+		return m, err
+	}
+	switch s.Field {
+	case DedupeKey:
+		m.Events, err = withDedupeKey(ctx, st, s.Value)
+	case Payload:
+		m.Events, err = s.in(ctx, db, "event", s.Field, s.matches, &m.Unsearched)
+	default:
+		m.Events, err = s.in(ctx, db, "event", s.Field, s.matches, nil)
+	}
+	return m, err
+}
+
+// in returns the rows of a table whose column matches. It also counts the events without a payload if unsearched is set.
+func (s Search) in(
+	ctx context.Context, db sqldb.Tables, table string, column Field, matches func([]byte) bool, unsearched *int,
+) (ids []int64, err error) {
+	sql := feature.SQL(db)
+	each := func(r scan.Row) error {
+		var id int64
+		var text []byte
+		err := r.Scan(&id, &text)
+		if matches(text) {
+			ids = append(ids, id)
+		}
+		return err
+	}
+	for after := int64(math.MinInt64); after < math.MaxInt64; {
+		end, err := sqldb.Find(ctx, db, "search the table "+table, scan.One[int64], sql.endOfStep(table), named.Args{"after": after})
+		if err != nil {
+			return nil, err
+		}
+		until, known := cmp.Or(append(end, math.MaxInt64)...), len(ids)
+		step := named.Args{"after": after, "until": until}
+		reads := []sqldb.Statement{{
+			Text: sql.candidates(table, column), Args: []any{step, named.Args{"value": s.Value, "escape": `\`}},
+			Reset: func() { ids = ids[:known] }, Each: each,
+		}}
+		var counts []int
+		if unsearched != nil {
+			reads = append(reads, sqldb.Query(&counts, scan.One, sql.unsearched, step))
+		}
+		if err := db.Read(ctx, reads...); err != nil {
+			return nil, fmt.Errorf("search the table %s: %w", table, err)
+		}
+		for _, n := range counts {
+			*unsearched += n
+		}
+		after = until
+	}
+	return ids, nil
+}
+
+// matches also looks into the payload that a failure event quotes, because the original can have been pruned.
+func (s Search) matches(text []byte) bool {
+	if s.Field != Payload {
+		return string(text) == s.Value
+	}
+	var failure struct {
+		Quoted json.RawMessage `json:"event_payload"`
+	}
+	return jsonvalue.Has(text, strings.Split(s.Key, "."), s.Value) ||
+		(json.Unmarshal(text, &failure) == nil && failure.Quoted != nil && s.matches(failure.Quoted))
+}
+
+// matchesCompletion is for the completion event that an open batch has stored. Its fields have the names of the columns.
+func (s Search) matchesCompletion(text []byte) bool {
+	var fields map[Field]any
+	_ = json.Unmarshal(text, &fields) // a damaged one can't be fired either
+	value, _ := fields[s.Field].(string)
+	return s.matches([]byte(value))
+}
+
+// withDedupeKey returns the event of the program's own service, because another one can use the same key for someone else.
+func withDedupeKey(ctx context.Context, st store.Store, key string) (events []int64, err error) {
+	records, err := owners.Read(ctx, st.Tables())
+	if err != nil {
+		return nil, err
+	}
+	uses, err := records.UsesOf(ctx, st.Tables(), key)
+	service := st.Info().Registry.Service()
+	if len(uses) > 1 && service == "" {
+		return nil, input.Errorf("both %s and %s have an event with that dedupe key: name the service with --service",
+			uses[0].Service, uses[1].Service)
+	}
+	isOthers := func(use owners.KeyUse) bool {
+		return service != "" && use.Service != "" && !records.Same(use.Service, service)
+	}
+	for _, use := range slices.DeleteFunc(uses, isOthers) {
+		events = append(events, use.Event)
+	}
+	return events, err
+}
