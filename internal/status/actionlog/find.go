@@ -33,9 +33,9 @@ func Find(ctx context.Context, st store.Store, action string, before int64, limi
 	if err != nil {
 		return nil, 0, err
 	}
-	start := `{"action":`
+	start := "" // also matches the records that a program's wrapper has encrypted
 	if action != "" {
-		start += strconv.Quote(action)
+		start = `{"action":` + strconv.Quote(action)
 	}
 	args := named.Args{"start": start, "after": cmp.Or(unread...), "before": before, "limit": limit + 1}
 	switch ids, err = sqldb.Find(ctx, db, what, scan.One[int64], sql.records, args); {
