@@ -2,6 +2,7 @@ package erasure_test
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/feature/erasure"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -59,6 +61,28 @@ func TestAChainOfFailureEventsIsErased(t *testing.T) {
 		pruned, err := ops.Prune(t.Context(), st, 0, 0, ops.Action{})
 		if pruned.Events != 3 || err != nil {
 			t.Errorf("pruned %d erased events: %v", pruned.Events, err)
+		}
+	})
+}
+
+// A retry or a replay could otherwise reopen an event between the check and the erasure.
+func TestLockTakesTheLockOfARetry(t *testing.T) {
+	t.Parallel()
+	stores.EachServer(t, func(t *testing.T, db *stores.Database) {
+		st := db.Open(waybill.NewRegistry("shop"))
+		ids, err := st.FireAll(t.Context(), waybill.Event{Name: "placed", Payload: []byte(`{}`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = st.Transaction(t.Context(), "", func(ctx context.Context, _ any, in store.Store) error {
+			_, err := erasure.Lock(ctx, in.Tables(), ids)
+			if db.SQL().QueryRowContext(t.Context(), `SELECT id FROM `+db.Prefix+`event FOR UPDATE SKIP LOCKED`).Scan(new(int64)) != sql.ErrNoRows {
+				t.Error("the event isn't locked")
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
 	})
 }
