@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill"
 )
@@ -22,6 +23,7 @@ func TestASearchForAnActionShowsWhoAndWhyToUsersWithPayloads(t *testing.T) {
 		b.shows(b.get("ada", "actions?action=retry"), http.StatusOK, "oscar", "the CRM is back")
 
 		b.fire(1, waybill.Event{Name: "user.clicked", Payload: []byte(`{"action":"retry"}`)})
+		time.Sleep(time.Minute) // equal requests share their answer for a moment
 		b.shows(b.get("ada", "deliveries?q=action%3Dretry"), http.StatusOK, "user.clicked", "tab Actions")
 	})
 }
