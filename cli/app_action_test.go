@@ -138,16 +138,17 @@ to undo this: bridge retry --undo CANCEL
 $ bridge prune
 pruned: 0
 $ bridge prune --older-than 1us --dry-run
-would be pruned: 6
+would be pruned: 5
 with a failed delivery: 5
 events of shop: deleted if they finished before 2060-01-01 00:00 UTC (1µs ago)
 events without a service: deleted if they finished before 2060-01-01 00:00 UTC (1µs ago)
 an event's own retention also applies, and its deliveries and finished batches go with it
+the log of actions stays for at least a year
 $ bridge prune --older-than 1us --limit 2
 pruned: 2
 the database's files won't shrink, because it reuses the freed space; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them, but locks the tables
 $ bridge prune --older-than 1us
-pruned: 5
+pruned: 3
 the database's files won't shrink, because it reuses the freed space; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them, but locks the tables
 `)
 	})

@@ -49,11 +49,11 @@ func TestPruneUsesTheKeepOfRelays(t *testing.T) {
 		b := &changing{testBundle: setup(t, namedReceiver)}
 		b.fire()
 		b.succeeds("cancel", "--all")
-		for keep, want := range map[string]string{"1us": "pruned: 2", "90d": "pruned: 0"} {
+		for keep, want := range map[string]string{"1us": "pruned: 1", "90d": "pruned: 0"} {
 			t.Setenv("WAYBILL_KEEP", keep)
 			b.prints(want, "prune", "--dry-run")
 			b.prints("pruned: 0", "prune", "--dry-run", "--older-than", "1h")
-			b.prints("pruned: 2", "prune", "--dry-run", "--older-than", "1us")
+			b.prints("pruned: 1", "prune", "--dry-run", "--older-than", "1us")
 		}
 		b.fails(1, []string{"kept forever", "--older-than"}, "prune", "--keep", "forever")
 	})
@@ -74,7 +74,7 @@ func TestRetentionChangesTheTimeOfARetiredService(t *testing.T) {
 		b.fails(2, []string{"My Shop"}, "retention", "My Shop", "forever")
 		b.fails(2, []string{"180d"}, "retention", "shop", "6m")
 		b.prints("shop: 1µs", "retention", "shop", "1us")
-		b.prints("pruned: 2", "prune")
+		b.prints("pruned: 1", "prune")
 		if got := b.succeeds("relay", "--once", "--all-lanes", "--keep", "90d").err; !strings.Contains(got, "bridge retention shop 90d") {
 			t.Errorf("a longer time that isn't recorded has no warning: %s", got)
 		}
