@@ -91,7 +91,7 @@ func spellFlag(t *testing.T, name string, flag *pflag.Flag, set func(string) err
 		spell(t, name, spellings.Booleans, read)
 	case strings.HasPrefix(kind, "string"), is("status", "receiver", "queue", "target", "key", "event", "event-name", "error"):
 	case is("dedupe-key", "correlation-id", "message-id", "then", "batch", "parent", "batch-receiver"):
-	case is("schedule", "from", "to", "as", "undo", "type"):
+	case is("schedule", "from", "to", "as", "undo", "type", "payload"):
 	default:
 		t.Errorf("%s: add the flag to one of the cases above", name)
 	}

@@ -10,7 +10,7 @@ import (
 
 // Names are the commands that use a store. A sentence can begin with a receiver that is called "bridge", so the program's
 // name alone doesn't make a command.
-var Names = strings.Fields(`batches cancel dismiss errors fire hand-over incoming lanes leftovers limit list migrate pause
+var Names = strings.Fields(`batches cancel dismiss erase errors fire hand-over incoming lanes leftovers limit list migrate pause
 	processes prune receivers relay remove replay resume retention retry run running schedules show size status
 	subscriptions ui unsubscribe worker`)
 
