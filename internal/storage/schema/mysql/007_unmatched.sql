@@ -1,4 +1,4 @@
--- The events that nobody has received. This step alters no existing table.
+-- The events that nobody has received, and the store's id. This step alters no existing table.
 -- Each statement commits alone, and the last one marks the step as complete.
 
 -- One row for each event that was fired without a receiver, or that one receiver has missed.
@@ -35,5 +35,10 @@ SELECT DISTINCT name, service FROM waybill_unmatched WHERE receiver = '' AND NOT
 INSERT IGNORE INTO waybill_declaration (kind, name, service, value, declared_at)
 SELECT DISTINCT 'dismissed_always', event, '', 'true', UNIX_TIMESTAMP() * 1000000 FROM waybill_missed WHERE kind = 'expected'
    AND NOT EXISTS (SELECT 1 FROM waybill_version WHERE version = 7);
+
+-- A random id, from which the store's fingerprint is made.
+INSERT INTO waybill_declaration (kind, name, service, value, declared_at)
+SELECT 'store_id', UUID(), '', '', UNIX_TIMESTAMP() * 1000000 FROM DUAL
+ WHERE NOT EXISTS (SELECT 1 FROM waybill_declaration WHERE kind = 'store_id');
 
 INSERT IGNORE INTO waybill_version VALUES (7);

@@ -1,4 +1,4 @@
--- The events that nobody has received. This step alters no existing table, and doesn't block Fire.
+-- The events that nobody has received, and the store's id. This step alters no existing table, and doesn't block Fire.
 
 -- One row for each event that was fired without a receiver, or that one receiver has missed.
 CREATE TABLE IF NOT EXISTS waybill.unmatched (
@@ -63,5 +63,10 @@ INSERT INTO waybill.declaration (kind, name, service, value, declared_at)
 SELECT DISTINCT 'dismissed_always', event, '', 'true', now() FROM waybill.missed WHERE kind = 'expected'
    AND NOT EXISTS (SELECT 1 FROM waybill.version WHERE version = '12')
     ON CONFLICT DO NOTHING;
+
+-- A random id, from which the store's fingerprint is made.
+INSERT INTO waybill.declaration (kind, name, service, value, declared_at)
+SELECT 'store_id', gen_random_uuid()::text, '', '', now()
+ WHERE NOT EXISTS (SELECT 1 FROM waybill.declaration WHERE kind = 'store_id');
 
 INSERT INTO waybill.version SELECT '12' EXCEPT SELECT version FROM waybill.version;

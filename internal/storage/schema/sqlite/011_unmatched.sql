@@ -1,4 +1,4 @@
--- The events that nobody has received. This step alters no existing table.
+-- The events that nobody has received, and the store's id. This step alters no existing table.
 
 -- One row for each event that was fired without a receiver, or that one receiver has missed.
 CREATE TABLE IF NOT EXISTS waybill_unmatched (
@@ -34,5 +34,10 @@ SELECT DISTINCT name, service FROM waybill_unmatched WHERE receiver = '' AND NOT
 INSERT OR IGNORE INTO waybill_declaration (kind, name, service, value, declared_at)
 SELECT DISTINCT 'dismissed_always', event, '', 'true', unixepoch() * 1000000 FROM waybill_missed WHERE kind = 'expected'
    AND NOT EXISTS (SELECT 1 FROM waybill_schema WHERE version = 13);
+
+-- A random id, from which the store's fingerprint is made.
+INSERT INTO waybill_declaration (kind, name, service, value, declared_at)
+SELECT 'store_id', hex(randomblob(16)), '', '', unixepoch() * 1000000
+ WHERE NOT EXISTS (SELECT 1 FROM waybill_declaration WHERE kind = 'store_id');
 
 INSERT INTO waybill_schema SELECT 13 EXCEPT SELECT version FROM waybill_schema;
