@@ -19,7 +19,7 @@ const globalsInHelp = "waybill-globals-in-help"
 const (
 	noFlags      = " "
 	logFlags     = "log-level log-format "
-	storeFlags   = "store namespace "
+	storeFlags   = "store namespace fingerprint "
 	queueFlags   = "backend fallback-backend "
 	notifyFlags  = "poll-only notify-interval "
 	readerFlags  = storeFlags + logFlags + "receivers "

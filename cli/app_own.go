@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
@@ -69,17 +70,22 @@ func (a *app) makeWayFor(own []*cobra.Command) {
 	}
 }
 
-// named rewrites the commands in a piece of advice, so that they work in this program, and on the same tables.
-func (a *app) named(text string) string { return a.renamed(command.In(a.namespace, text)) }
+// named rewrites the commands in a piece of advice, so that they work in this program, and only on the same store.
+func (a *app) named(text string) string {
+	return a.address(cmp.Or(a.opened, identity.Identity{Namespace: a.namespace}).Flags()).Apply(text)
+}
 
-// renamed is named without adding the namespace. The store's URL can contain a password, so it gets a placeholder. If no
-// variable names a store, a command without --store just fails.
-func (a *app) renamed(text string) string {
+// renamed is named for a text whose advice already names the store. The rest of it may quote a destination's error.
+func (a *app) renamed(text string) string { return a.address("").Apply(text) }
+
+// address has a placeholder for the store's URL, which can contain a password. If no variable names a store, a command
+// without --store just fails.
+func (a *app) address(store string) command.Address {
 	program := escape.Shell(a.root.Name())
 	if a.overrides("store") {
 		program += " --store YOUR_DATABASE_URL"
 	}
-	return command.Rename(text, program, a.moved)
+	return command.Address{Program: program, Paths: a.moved, Store: store}
 }
 
 // overrides reports whether the same command would use another value without a global flag.
@@ -95,7 +101,7 @@ func (a *app) overrides(name string) bool {
 // renameAll is renamed for the texts of a result of package ops, before it is printed as text or as JSON.
 func (a *app) renameAll(texts ...*string) {
 	for _, text := range texts {
-		*text = forPSQL(a.renamed(*text), a.store)
+		*text = a.renamed(*text)
 	}
 }
 
@@ -103,6 +109,6 @@ var exampleCommand = regexp.MustCompile(`bridge [\w-]+`)
 
 // namedExample is named for a constant text, in which every "bridge" means the program.
 func (a *app) namedExample(text string) string {
-	text = exampleCommand.ReplaceAllStringFunc(text, func(line string) string { return command.Rename(line, "bridge", a.moved) })
+	text = exampleCommand.ReplaceAllStringFunc(text, command.Address{Paths: a.moved}.Apply)
 	return strings.ReplaceAll(text, "bridge", a.root.Name())
 }

@@ -159,7 +159,7 @@ func receiverHeading[T any](rows []T, receiver func(T) string) string {
 
 func (a *app) printFix(out io.Writer, fix string) {
 	if fix != "" {
-		fmt.Fprintf(out, "next: %s\n", printable(forPSQL(a.named(fix), a.store)))
+		fmt.Fprintf(out, "next: %s\n", printable(a.named(fix)))
 	}
 }
 

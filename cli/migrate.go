@@ -53,6 +53,11 @@ one step at a time and add --busy.`,
 			if err != nil {
 				return err
 			}
+			if a.fingerprint != "" { // only tables that already work can have advised this command
+				if _, err := a.openStore(cmd, 0, mayOnlyRead); err != nil {
+					return err
+				}
+			}
 			if status {
 				return printFormat(cmd, options)
 			}

@@ -110,7 +110,7 @@ func checkOwnerReceives(ctx context.Context, st store.Store, receiver, service s
 	})
 	if err == nil && unwanted != "" {
 		return input.Errorf("%s doesn't receive %s in its new service: add that event to it, or discard the waiting ones with "+
-			"`bridge unsubscribe %s`", receiver, unwanted, escape.Shell(parked))
+			"`%s`", receiver, unwanted, read.Advise(ctx, st, "bridge unsubscribe "+escape.Shell(parked)))
 	}
 	return err
 }

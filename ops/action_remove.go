@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/removal"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -40,7 +41,7 @@ func Remove(ctx context.Context, st store.Store, receiver string, action Action)
 	for _, name := range removal.Names(records, receiver) {
 		if name != receiver && known.EventsOf(name) != nil {
 			return 0, input.Errorf("it is another name of %[1]s, which would be removed too: to keep that one, add Rename(%[2]q, %[1]q) "+
-				"to its program; to remove both, first run `bridge unsubscribe %[1]s`", name, receiver)
+				"to its program; to remove both, first run `%[3]s`", name, receiver, now.Advise("bridge unsubscribe "+escape.Shell(name)))
 		}
 		if now.Declares(name) {
 			return 0, input.Errorf("a running process declares %s: deploy its program without it first", name)

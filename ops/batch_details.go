@@ -86,7 +86,7 @@ func (b *BatchDetails) noteFailedCompletion(ctx context.Context, st store.Store)
 	}
 	b.Text += ", but " + words.Count(failed, "delivery of that event has", "deliveries of that event have") + " failed"
 	if b.StillFailed == 0 && len(b.NestedFailures) == 0 { // until then, it would probably fail again
-		b.Fix = command.In(st.Info().Namespace, command.Retry(store.Filter{Events: []int64{b.FiredID}}).String())
+		b.Fix = read.Advise(ctx, st, command.Retry(store.Filter{Events: []int64{b.FiredID}}).String())
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
@@ -213,7 +213,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 		text += fmt.Sprintf("; %d running, which %s", did.Busy, tense(a, "go on", "would go on"))
 	}
 	if did.Busy > 0 {
-		text += "; " + command.In(r.installation.Namespace, phrase.StillRunning(q.Running))
+		text += "; " + read.Advise(ctx, r.Config.Store, phrase.StillRunning(q.Running))
 	}
 	if q.Own.DedupeKey != "" && did.Count > 0 {
 		text += "; " + phrase.KeyStaysInUse

@@ -222,7 +222,7 @@ func (r *request) plan(l *lanePage, replays bool, badSince error) error {
 		return nil
 	}
 	form.reachSlots(report.Replay.Workers * report.Replay.WorkerSlots)
-	l.Plan.Command = l.replayCommand(req)
+	l.Plan.Command = read.Advise(r.Context(), r.Store, l.replayCommand(req))
 	return r.replayToday(l, req)
 }
 

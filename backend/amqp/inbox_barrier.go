@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/store"
@@ -137,7 +138,7 @@ func (r *inboxRun) checkBarrier(ctx context.Context, st store.Store) error {
 		// A release with a higher limit has to become ready while the old replicas are still running.
 		if largest, err := strconv.Atoi(strings.TrimPrefix(pause.By, pausedBy)); err != nil || largest >= r.largest {
 			return fmt.Errorf("it has stopped reading, because %s; then run `%s`", pause.Reason,
-				command.In(r.store.Info().Namespace, command.Resume("", pause.Receiver).String()))
+				command.Address{Store: identity.FlagsOf(ctx, st)}.Apply(command.Resume("", pause.Receiver).String()))
 		}
 		r.barrier.isOutgrown = true
 	}

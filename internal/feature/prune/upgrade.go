@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -35,9 +36,9 @@ func (f facts) holdForUpgrade(ctx context.Context, st store.Store, request store
 	if age > 0 {
 		plan.Request.Keep, plan.Request.Keeps[""] = stored.Forever, stored.Forever
 		plan.Held = fmt.Errorf("events from before the upgrade are up to %d days old, which is longer than any recorded time, "+
-			"so none of them are deleted: to keep them, run `bridge --namespace %s retention SERVICE TIME` with a time that covers them; "+
-			"to delete them, run `bridge --namespace %[2]s prune --older-than %s` without --service or --receivers",
-			age/(24*time.Hour), st.Info().Namespace, Span(f.all.longest()))
+			"so none of them are deleted: to keep them, run `bridge %s retention SERVICE TIME` with a time that covers them; "+
+			"to delete them, run `bridge %[2]s prune --older-than %s` without --service or --receivers",
+			age/(24*time.Hour), identity.FlagsOf(ctx, st), Span(f.all.longest()))
 	}
 	return plan, err
 }

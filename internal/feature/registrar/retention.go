@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/declared"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -81,8 +82,8 @@ func (c *comparison) mayReplace(recorded owners.RetentionFact, own owners.Retent
 	case own.Longest(recorded.Retention) == own:
 		return true
 	case own.Keep >= usual:
-		return isGone() && c.allAgree(recorded.Event, fmt.Sprintf(", or run `bridge --namespace %s retention %s default --event %s`",
-			c.store.Info().Namespace, c.service(), escape.Shell(recorded.Event)))
+		return isGone() && c.allAgree(recorded.Event, fmt.Sprintf(", or run `bridge %s retention %s default --event %s`",
+			identity.FlagsOf(c.ctx, c.store), c.service(), escape.Shell(recorded.Event)))
 	}
 	return isGone() && c.allAgree(recorded.Event, "")
 }

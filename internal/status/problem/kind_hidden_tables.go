@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
@@ -23,8 +22,8 @@ func hiddenTables(s *read.State) (found []Finding) {
 			Remedy: Remedy{
 				Advice: "Your program may have written to both tables of a name. Unless they are separate on purpose, " +
 					"copy the rows that you need to the hidden one. Move your other tables out of Waybill's schema with ALTER TABLE … SET SCHEMA. " +
-					"Then put the schema last in the search_path, also in any URL that sets it, and restart your program:",
-				Command: command.PSQL(hidden.Fix),
+					"Then put the schema last in the search_path with this SQL, and in any URL that sets it, and restart your program:",
+				Command: hidden.Fix,
 			},
 		})
 	}

@@ -3,7 +3,6 @@ package problem
 import (
 	"fmt"
 
-	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
@@ -14,8 +13,8 @@ var noStandbyKind = definition{
 	Kind:    NoStandby,
 	Meaning: "PostgreSQL isn't confirming commits, because a synchronous standby isn't responding.",
 	Effect:  StopsClaims,
-	Remedy: always("Nothing is lost. Start the standby, or change that setting. To list the connected standbys:",
-		command.PSQL("SELECT application_name, state, sync_state FROM pg_stat_replication")),
+	Remedy: always("Nothing is lost. Start the standby, or change that setting. This SQL lists the connected standbys:",
+		"SELECT application_name, state, sync_state FROM pg_stat_replication;"),
 	Links: showDeliveries,
 }
 

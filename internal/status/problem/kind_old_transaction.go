@@ -38,20 +38,20 @@ func oldTransaction(s *read.State) []Finding {
 	case s.Database.HeldBy == "prepared":
 		found.What = "a prepared transaction has been open" + slows
 		found.Remedy = Remedy{
-			Advice:  "Let its transaction manager finish it. If you don't need its changes, roll it back:",
-			Command: command.PSQL("ROLLBACK PREPARED " + command.Literal(name)),
+			Advice:  "Let its transaction manager finish it. If you don't need its changes, roll it back with this SQL:",
+			Command: "ROLLBACK PREPARED " + command.Literal(name) + ";",
 		}
 	case s.Database.HeldBy == "replica":
 		found.What = "a replica has kept PostgreSQL from removing dead rows" + slows
 		found.Remedy = Remedy{
-			Advice:  "End the replica's long query, or let it catch up. To list its queries, run this with the replica's URL:",
-			Command: command.PSQL("SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xmin IS NOT NULL"),
+			Advice:  "End the replica's long query, or let it catch up. To list its queries, run this SQL on the replica:",
+			Command: "SELECT pid, xact_start, query FROM pg_stat_activity WHERE backend_xmin IS NOT NULL;",
 		}
 	case s.Database.HeldBy == "slot":
 		found.What = "an unused replication slot has kept PostgreSQL from removing dead rows" + slows
 		found.Remedy = Remedy{
-			Advice:  "Start the replica that uses this slot. If that replica is gone for good, drop the slot:",
-			Command: command.PSQL("SELECT pg_drop_replication_slot(" + command.Literal(name) + ")"),
+			Advice:  "Start the replica that uses this slot. If that replica is gone for good, drop the slot with this SQL:",
+			Command: "SELECT pg_drop_replication_slot(" + command.Literal(name) + ")" + s.OnlyHere() + ";",
 		}
 	case s.Database.HeldBy == "xa":
 		found.What = "a prepared transaction has been open" + slows
@@ -61,7 +61,7 @@ func oldTransaction(s *read.State) []Finding {
 			Command: "XA RECOVER;",
 		}
 	default:
-		found.Remedy = endTransaction(s.Database.Holder, "")
+		found.Remedy = endTransaction(s, s.Database.Holder, "")
 	}
 	return []Finding{found}
 }
@@ -81,23 +81,18 @@ func idleTransaction(s *read.State) []Finding {
 		What: fmt.Sprintf("a transaction has been idle since %s, and blocks every Fire or Enqueue with the same key or task id",
 			s.Clock(idle.Since)),
 		Details: []string{phrase.Brief(idle.Who)},
-		Remedy:  endTransaction(idle.Holder, "Set "+setting+" for your application, so that the server ends such transactions. "),
+		Remedy:  endTransaction(s, idle.Holder, "Set "+setting+" for your application, so that the server ends such transactions. "),
 	}}
 }
 
 // endTransaction returns no remedy if the session is unknown.
-func endTransaction(of store.Holder, firstAdvice string) Remedy {
+func endTransaction(s *read.State, of store.Holder, firstAdvice string) Remedy {
+	advice := firstAdvice + "If you don't need the transaction, end it with this SQL:"
 	switch {
 	case of.Connection != 0:
-		return Remedy{ // MySQL's client doesn't accept a URL, so this can't be a command for a shell
-			Advice:  firstAdvice + "If you don't need the transaction, end it with this SQL:",
-			Command: fmt.Sprintf("KILL %d;", of.Connection),
-		}
+		return Remedy{Advice: advice, Command: fmt.Sprintf("KILL %d;", of.Connection)}
 	case of.PID != 0:
-		return Remedy{
-			Advice:  firstAdvice + "If you don't need the transaction, end it:",
-			Command: command.PSQL(fmt.Sprintf("SELECT pg_terminate_backend(%d)", of.PID)),
-		}
+		return Remedy{Advice: advice, Command: fmt.Sprintf("SELECT pg_terminate_backend(%d)%s;", of.PID, s.OnlyHere())}
 	}
 	return Remedy{}
 }

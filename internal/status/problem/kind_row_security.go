@@ -1,7 +1,6 @@
 package problem
 
 import (
-	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 )
@@ -24,8 +23,8 @@ func rowSecurity(s *read.State) []Finding {
 		What:    phrase.Brief(s.Database.RowSecurity),
 		Details: []string{"Hidden deliveries don't run, and may be missing from this status too."},
 		Remedy: Remedy{
-			Advice:  "Nothing is lost. To let these roles see all rows, run this as the owner of the tables:",
-			Command: command.PSQL(s.Database.RowSecurityFix),
+			Advice:  "Nothing is lost. To let these roles see all rows, run this SQL as the owner of the tables:",
+			Command: s.Database.RowSecurityFix,
 		},
 	}}
 }

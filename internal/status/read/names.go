@@ -9,6 +9,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -25,7 +26,7 @@ type Names struct {
 	Registry *waybill.Registry
 	Renames  Renames
 
-	Namespace     string
+	identity.Identity
 	processes     []store.Process             // the most reliable first
 	subscriptions []subscription.Subscription // can be nil
 	pauses        []store.Pause               // can be nil
@@ -48,15 +49,33 @@ func NamesOf(ctx context.Context, st store.Store) (*Names, error) {
 	if err != nil {
 		return nil, err
 	}
+	own, err := identity.Of(ctx, st)
+	if err != nil {
+		return nil, err
+	}
 	registry := st.Info().Registry
 	return &Names{
 		Registry: registry, Renames: renamesOf(registry, processes),
-		Namespace: st.Info().Namespace, processes: processes, subscriptions: subscriptions, pauses: pauses,
+		Identity: own, processes: processes, subscriptions: subscriptions, pauses: pauses,
 	}, nil
 }
 
 // Advise makes the commands in a text apply to this store, wherever they are pasted.
-func (n *Names) Advise(text string) string { return command.In(n.Namespace, text) }
+func (n *Names) Advise(text string) string { return command.Address{Store: n.Flags()}.Apply(text) }
+
+// Advise is Names.Advise for a caller that needs nothing else from Names.
+func Advise(ctx context.Context, st store.Store, text string) string {
+	return command.Address{Store: identity.FlagsOf(ctx, st)}.Apply(text)
+}
+
+// OnlyHere ends a SELECT for PostgreSQL, so that it does nothing if it is pasted into a session with another store.
+func (n *Names) OnlyHere() string {
+	if n.ID == "" {
+		return ""
+	}
+	return ` FROM "` + n.Namespace + `".declaration WHERE name = ` + command.Literal(n.ID) +
+		` AND current_database() = ` + command.Literal(n.Database)
+}
 
 // Subscriptions returns none if the role may not read them.
 func Subscriptions(ctx context.Context, st store.Store) ([]subscription.Subscription, error) {

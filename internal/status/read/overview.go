@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/store"
 )
@@ -90,11 +91,15 @@ func OverviewOf(ctx context.Context, st store.Store) (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
+	own, err := identity.Of(ctx, st)
+	if err != nil {
+		return nil, err
+	}
 	o := &Overview{At: now, Reports: map[string]store.QueueState{}}
 	o.addProcesses(processes)
 	registry := st.Info().Registry
 	o.Names = Names{
-		Registry: registry, Renames: renamesOf(registry, processes), Namespace: st.Info().Namespace,
+		Registry: registry, Renames: renamesOf(registry, processes), Identity: own,
 		processes: slices.Concat(o.Processes, o.Lost), // a killed relay has reported the lanes too
 	}
 	o.addPauses(pauses)
