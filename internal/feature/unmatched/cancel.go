@@ -39,6 +39,15 @@ func (t Table) Cancel(ctx context.Context, events []int64, receiver string) (can
 	return cancelled, nil
 }
 
+// Clear deletes all rows, so that their events are neither reported nor given to a receiver.
+func (t Table) Clear(ctx context.Context) error {
+	groups, err := t.Groups(ctx)
+	for i := 0; i < len(groups) && err == nil; i++ {
+		err = t.deleteAll(ctx, groups[i], t.sql.first)
+	}
+	return err
+}
+
 // Marked returns the marked ones among some events, or among the members of a batch. If it gets both, both have to match.
 func (t Table) Marked(ctx context.Context, events []int64, batch int64) (marked []int64, err error) {
 	for some := range slices.Chunk(events, rowsAtOnce) {
