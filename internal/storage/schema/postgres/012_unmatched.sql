@@ -66,7 +66,7 @@ SELECT DISTINCT 'dismissed_always', event, '', 'true', now() FROM waybill.missed
 
 -- A random id, from which the store's fingerprint is made.
 INSERT INTO waybill.declaration (kind, name, service, value, declared_at)
-SELECT 'store_id', gen_random_uuid()::text, '', '', now()
+SELECT 'store_id', gen_random_uuid()::text, '', '', CURRENT_TIMESTAMP
  WHERE NOT EXISTS (SELECT 1 FROM waybill.declaration WHERE kind = 'store_id');
 
 INSERT INTO waybill.version SELECT '12' EXCEPT SELECT version FROM waybill.version;
