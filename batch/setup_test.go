@@ -18,6 +18,7 @@ import (
 	"github.com/waybill-go/waybill/batch"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -226,7 +227,7 @@ func (b *testBundle) problem(st store.Store) string {
 func (b *testBundle) contains(text string, parts ...string) {
 	b.Helper()
 	for _, part := range parts {
-		if !strings.Contains(text, part) {
+		if !strings.Contains(advice.Plain(text), part) {
 			b.Errorf("%q lacks %q", text, part)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -59,7 +60,7 @@ func TestIntendedExpiryIsOnlyAHint(t *testing.T) {
 			}
 			report := m.status()
 			alerts := slices.ContainsFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == "expiring" })
-			hints := strings.Join(report.Hints, "\n")
+			hints := advice.Plain(strings.Join(report.Hints, "\n"))
 			if isIntended := c.hint != ""; report.OK != isIntended || alerts == isIntended ||
 				strings.Contains(hints, "expired") != isIntended || !strings.Contains(hints, c.hint) {
 				t.Errorf("the status has the problems %+v and the hints %q", report.Problems, hints)

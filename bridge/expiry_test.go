@@ -19,6 +19,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -509,7 +510,7 @@ func TestStatusReportsWorkThatKeepsExpiring(t *testing.T) {
 				return fmt.Sprint(slices.DeleteFunc(m.status().Problems, func(p ops.Problem) bool { return p.Kind != "expiring" }))
 			}
 			c.incident(m)
-			if got := reported(); !strings.Contains(got, c.want) || (c.want == "") != (got == "[]") {
+			if got := reported(); !strings.Contains(advice.Plain(got), c.want) || (c.want == "") != (got == "[]") {
 				t.Errorf("the status reports %s, want %q", got, c.want)
 			}
 			m.db.Advance(6 * time.Minute)

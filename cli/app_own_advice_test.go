@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -31,7 +32,7 @@ func TestAdviceNamesEvenTheDefaultNamespaceAsTextAndAsJSON(t *testing.T) {
 	for _, line := range []string{"status", "show 1", "leftovers"} {
 		for _, format := range []string{"", " --json"} {
 			got := b.run(strings.Fields(line + format)...).out
-			if !strings.Contains(got, "bridge --namespace waybill retry ") || strings.Contains(got, "bridge retry") {
+			if !regexp.MustCompile(`bridge --namespace waybill --fingerprint \w+ retry `).MatchString(got) || strings.Contains(got, "bridge retry") {
 				t.Errorf("%s%s printed %s", line, format, got)
 			}
 		}

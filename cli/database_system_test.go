@@ -3,12 +3,10 @@
 package cli
 
 import (
-	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -83,12 +81,11 @@ INSERT INTO waybill.tally (minute, receiver)
 SELECT date_trunc('minute', now()) - n * interval '1 minute', '' FROM generate_series(1, 10) AS n`
 
 // awaitOldTransaction returns the command that the status advises.
-func (b *testBundle) awaitOldTransaction(text string) (command string) {
+func (b *testBundle) awaitOldTransaction(text string) string {
 	b.t.Helper()
 	var status string
 	poll.Until(b.t, text, func() bool { status = b.run("status").out; return strings.Contains(status, text) })
-	command, _, _ = strings.Cut(status[strings.Index(status, "psql "):], "\n")
-	return command
+	return regexp.MustCompile(`(SELECT|ROLLBACK) .*;`).FindString(status)
 }
 
 func (b *testBundle) awaitNoOldTransaction() {
@@ -96,28 +93,12 @@ func (b *testBundle) awaitNoOldTransaction() {
 	poll.Until(b.t, "the end of the problem", func() bool { return !strings.Contains(b.run("status", "--json").out, "old_transaction") })
 }
 
-// psql runs a printed command with the URL in place of the store's.
-func (b *testBundle) psql(command, url string) string {
-	b.t.Helper()
-	if url != b.store {
-		_, statement, _ := strings.Cut(command, " -c ")
-		command = "psql '" + url + "' -c " + statement
-	}
-	return pastePSQL(b.t, command, url)
-}
-
-// pastePSQL runs a command in a shell whose WAYBILL_STORE isn't the store, and supplies the password of the URL.
-func pastePSQL(t testing.TB, command, url string) string {
+// psql runs advised SQL.
+func psql(t testing.TB, statement, url string) string {
 	t.Helper()
-	config, err := pgconn.ParseConfig(url)
+	out, err := exec.CommandContext(t.Context(), "psql", "-X", "-d", url, "-c", statement).CombinedOutput()
 	if err != nil {
-		t.Fatal(err)
-	}
-	shell := exec.CommandContext(t.Context(), "sh", "-c", command)
-	shell.Env = append(os.Environ(), "WAYBILL_STORE=postgres:///another?host="+t.TempDir(), "PGPASSWORD="+config.Password)
-	out, err := shell.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s: %v: %s", command, err, out)
+		t.Fatalf("%s: %v: %s", statement, err, out)
 	}
 	return string(out)
 }
@@ -128,8 +109,7 @@ func TestStatusNamesAPreparedTransaction(t *testing.T) {
 	// Its time cannot be changed, so a view hides that of PostgreSQL.
 	server.Exec(`ALTER DATABASE postgres SET search_path = public, pg_catalog`, `CREATE VIEW public.pg_prepared_xacts AS
 		SELECT transaction, gid, database, prepared - interval '10 minutes' AS prepared FROM pg_catalog.pg_prepared_xacts`)
-	b.store += "&pool_max_conns=20&default_query_exec_mode=cache_describe" // the manual advises these, and psql refuses them
-	b.psql(b.awaitOldTransaction("a prepared transaction"), b.store)
+	psql(t, b.awaitOldTransaction("a prepared transaction"), b.store)
 	b.awaitNoOldTransaction()
 }
 
@@ -151,7 +131,7 @@ func TestStatusNamesAReplicaThatKeepsDeadRows(t *testing.T) {
 				t.Fatal(err)
 			}
 			server.Exec(sampleLongAgo)
-			b.says(b.psql(b.awaitOldTransaction("a replica"), standby.URL), "the report")
+			b.says(psql(t, b.awaitOldTransaction("a replica"), standby.URL), "the report")
 			if err := report.Rollback(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -159,7 +139,9 @@ func TestStatusNamesAReplicaThatKeepsDeadRows(t *testing.T) {
 			if slot != "" {
 				standby.Stop()
 				server.Exec(`DELETE FROM waybill.tally`, sampleLongAgo)
-				b.psql(b.awaitOldTransaction("an unused replication slot"), server.URL)
+				drop := b.awaitOldTransaction("an unused replication slot")
+				b.says(psql(t, drop, services.Migrated(t)), "(0 rows)") // in another store, it doesn't even look for the slot
+				psql(t, drop, server.URL)
 				b.awaitNoOldTransaction()
 			}
 		})

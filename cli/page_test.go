@@ -106,7 +106,7 @@ func statusAfter(t *testing.T, reg *waybill.Registry, orders int) string {
 	report.Database.Bytes = 8192 + 202*int64(orders) // the real size changes with each migration
 	var out strings.Builder
 	newApp("bridge", reg).printReport(&out, report)
-	return out.String()
+	return regexp.MustCompile(`(--fingerprint) \w+`).ReplaceAllString(out.String(), "$1 fjwbrn") // the real one is random
 }
 
 func checkStatus(t *testing.T, path, status string) {

@@ -23,6 +23,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/asynq"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -60,7 +61,7 @@ type testBundle struct {
 	receivers string
 	registry  func() *waybill.Registry
 	program   func(reg *waybill.Registry) *app
-	verbatim  bool // the output keeps the default namespace in its advice
+	verbatim  bool // the output keeps the default namespace and the fingerprint in its advice
 }
 
 // setup returns a bundle with a migrated SQLite file and a Redis inside the process.
@@ -162,7 +163,7 @@ func (b *testBundle) runIn(ctx context.Context, stderr *output, stdin string, ar
 
 // withoutNamespace shortens advice, so that only the tests of that rule have to spell it out.
 func withoutNamespace(text string) string {
-	return strings.ReplaceAll(text, " --namespace waybill ", " ")
+	return strings.ReplaceAll(advice.Plain(text), " --namespace waybill ", " ")
 }
 
 func (b *testBundle) succeeds(args ...string) result {

@@ -228,8 +228,7 @@ func (v *visit) followText() {
 		return a.Shows != "" && a.From == "" && begins(withoutNamespace(v.shop.Problem().Fix), a)
 	}
 	if i := slices.IndexFunc(v.incident.Advice, changesByStatus); i >= 0 && !slices.ContainsFunc(v.incident.Advice, isReadingFix) {
-		fix := forPSQL(v.shop.Problem().Fix, v.shop.URL) // the dashboard leaves the URL to the operator
-		v.change(withoutNamespace(fix), v.incident.Advice[i])
+		v.change(withoutNamespace(v.shop.Problem().Fix), v.incident.Advice[i])
 	} else {
 		v.repair()
 	}

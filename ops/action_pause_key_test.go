@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
@@ -123,7 +124,7 @@ func TestPausedKeyIsNoProblem(t *testing.T) {
 		p.must(nil, err)
 		shown, err := ops.Delivery(p.Context(), p.tool, first[0].ID, false)
 		p.must(nil, err)
-		if !strings.Contains(shown.Text, "(by ann at 00:01:01 UTC): a move") || shown.Fix != "bridge --namespace waybill resume --receiver crm --target a" {
+		if !strings.Contains(shown.Text, "(by ann at 00:01:01 UTC): a move") || advice.Plain(shown.Fix) != "bridge --namespace waybill resume --receiver crm --target a" {
 			t.Errorf("the delivery says %q and %q", shown.Text, shown.Fix)
 		}
 		if _, err := ops.Attempt(p.Context(), p.tool, shown.ID, "", time.Hour, forAMove); !strings.Contains(fmt.Sprint(err), "is not sent") {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -172,7 +173,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if delivery.Text != test.want || delivery.Fix != test.fix {
+				if advice.Plain(delivery.Text) != test.want || advice.Plain(delivery.Fix) != test.fix {
 					t.Errorf("got  %s\n     %s\nwant %s\n     %s", delivery.Text, delivery.Fix, test.want, test.fix)
 				}
 			})

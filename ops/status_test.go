@@ -13,6 +13,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -152,7 +153,7 @@ func (b *testBundle) problems() string {
 		subject := strings.Join(strings.Fields(p.Kind+" "+p.Receiver+" "+p.Lane), " ")
 		all = append(all, fmt.Sprintf("%s %d\n%s\n$ %s\n", subject, p.Deliveries, p.Text, p.Fix))
 	}
-	return strings.Join(all, "\n")
+	return advice.Plain(strings.Join(all, "\n"))
 }
 
 // crm gets 5 deliveries a minute in each case.

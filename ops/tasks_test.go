@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -154,7 +155,7 @@ func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
 			}
 			report, err := ops.Status(t.Context(), b, nil)
 			b.must(err)
-			if len(report.Problems) != 1 || report.Problems[0].Fix != test.want {
+			if len(report.Problems) != 1 || advice.Plain(report.Problems[0].Fix) != test.want {
 				t.Errorf("%s: the problems are %+v, want the advice %q", test.receiver, report.Problems, test.want)
 			}
 		})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/test/browser"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
@@ -32,7 +33,7 @@ func TestEverydayJobsInABrowser(t *testing.T) {
 		search := func(text string) { page.Open(root + "deliveries?q=" + url.QueryEscape(text)) }
 
 		page.WaitFor("2 deliveries to crm.notify failed for good")
-		page.WaitFor("bridge --namespace " + st.Info().Namespace + " retry --receiver crm.notify")
+		page.WaitFor("bridge " + identity.FlagsOf(t.Context(), st) + " retry --receiver crm.notify")
 		page.Click("Show the errors")
 		page.WaitFor("Retry 2 failed")
 		page.Click("Last hour")

@@ -20,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/metrics"
 	"github.com/waybill-go/waybill/ops"
@@ -41,7 +42,8 @@ func (b *billing) wantProblem(text, fix string) {
 	st := b.db.Open(waybill.NewRegistry(""))
 	poll.Until(b, "the status says "+text, func() bool {
 		problems := b.inboxProblems(st)
-		return len(problems) == 1 && strings.Contains(problems[0].Text, text) && strings.Contains(problems[0].Fix, fix)
+		return len(problems) == 1 && strings.Contains(advice.Plain(problems[0].Text), text) &&
+			strings.Contains(advice.Plain(problems[0].Fix), fix)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/stores"
@@ -159,7 +160,7 @@ func (w *town) wantProblems(want ...string) {
 	w.must(err)
 	var got []string
 	for _, p := range report.Problems {
-		got = append(got, p.Kind+": "+p.Text)
+		got = append(got, p.Kind+": "+advice.Plain(p.Text))
 	}
 	if !slices.EqualFunc(got, want, strings.Contains) {
 		w.Fatalf("the problems are %q, want %q", got, want)

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -51,7 +52,7 @@ func (b *testBundle) problems(kind string) (texts []string) {
 	}))(b.T)
 	for _, p := range must(ops.Status(b.Context(), b.api, nil))(b.T).Problems {
 		if p.Kind == kind {
-			texts = append(texts, p.Text+p.Fix)
+			texts = append(texts, advice.Plain(p.Text+p.Fix))
 		}
 	}
 	return texts

@@ -2,7 +2,7 @@ package command
 
 import "testing"
 
-func TestInOnlyChangesCommands(t *testing.T) {
+func TestAnAddressOnlyChangesCommands(t *testing.T) {
 	for text, want := range map[string]string{
 		"bridge status":                             "bridge --namespace shop status",
 		"bridge resume a && bridge retry --now":     "bridge --namespace shop resume a && bridge --namespace shop retry --now",
@@ -15,15 +15,16 @@ func TestInOnlyChangesCommands(t *testing.T) {
 		if want == "" {
 			want = text
 		}
-		if got := In("shop", text); got != want {
+		if got := (Address{Store: "--namespace shop"}).Apply(text); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
-func TestRenameKeepsTheNamespace(t *testing.T) {
-	got := Rename("`bridge --namespace shop batches 7` or `bridge list`", "app", map[string]string{"batches": "waybill batches"})
-	if want := "`app --namespace shop waybill batches 7` or `app list`"; got != want {
+func TestAnAddressKeepsTheStoreOfACommand(t *testing.T) {
+	got := Address{Program: "app", Paths: map[string]string{"batches": "waybill batches"}, Store: "--namespace other"}.
+		Apply("`bridge --namespace shop --fingerprint bdfghj batches 7` or `bridge list`")
+	if want := "`app --namespace shop --fingerprint bdfghj waybill batches 7` or `app --namespace other list`"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -48,7 +49,7 @@ func TestTheStatusNamesASuspectThatIsSetAside(t *testing.T) {
 			b.pass(time.Minute)
 			report, err := ops.Status(b.ctx, b.store, nil)
 			b.check(err)
-			text := fmt.Sprintf("%+v", report.Problems)
+			text := advice.Plain(fmt.Sprintf("%+v", report.Problems))
 			// A cancel is only advised if the crashed workers have finished other videos.
 			if !strings.Contains(text, evidence) || (before > 0 && !strings.Contains(text, fmt.Sprint("bridge --namespace waybill cancel delivery ", before+1))) {
 				b.Errorf("the problems are %s", text)
@@ -69,7 +70,7 @@ func TestRetryOfLostRunsFreesASuspectThatIsSetAside(t *testing.T) {
 			b.pass(80 * time.Second)
 			report, err := ops.Status(b.ctx, b.store, nil)
 			b.check(err)
-			if text := fmt.Sprintf("%+v", report.Problems); !strings.Contains(text, "bridge --namespace waybill retry --lost --receiver video") {
+			if text := advice.Plain(fmt.Sprintf("%+v", report.Problems)); !strings.Contains(text, "bridge --namespace waybill retry --lost --receiver video") {
 				b.Errorf("the problems are %s", text)
 			}
 			if n, _, err := ops.Retry(b.ctx, b.store, store.Filter{Receiver: "video"}, ops.Action{Lost: true}); n != 1 || err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -18,7 +19,7 @@ func (b *testBundle) problem(kind string) string {
 	}
 	for _, p := range report.Problems {
 		if p.Kind == kind {
-			return p.Text + "\n" + p.Fix
+			return advice.Plain(p.Text + "\n" + p.Fix)
 		}
 	}
 	return ""

@@ -53,7 +53,7 @@ var _ = register([]Incident{{
 		s.wantStandby("db2")
 	},
 	repair: func(s *Shop) { s.wantStandby("") },
-	Advice: []Advice{{Command: "psql", Shows: "sync_state"}},
+	Advice: []Advice{{Command: "SELECT", Shows: "sync_state"}},
 }, {
 	Kind: problem.WritesRefused, Cause: "a full disk", setups: nameless,
 	begin: fireAgo(time.Minute, func(s *Shop) { s.relay.Queue.Refused = "database or disk is full (13)" }), repair: redeploy,
@@ -77,14 +77,14 @@ var _ = register([]Incident{{
 			CREATE POLICY tenant ON waybill.event AS RESTRICTIVE USING (false);
 			CREATE POLICY "ann's $policy" ON waybill.event AS RESTRICTIVE TO ` + role + ` USING (false)`)
 	},
-	Advice: []Advice{{Command: "psql"}},
+	Advice: []Advice{{Command: "DROP POLICY"}},
 }, {
 	Kind: problem.HiddenTables, Cause: "a twin", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
 		s.moveTo(services.OwnPostgres(s.t).URL) // its role is named like the namespace
 		s.psql(`CREATE TABLE public."ann's $users" (id int); CREATE TABLE waybill."ann's $users" (id int)`)
 	},
-	Advice: []Advice{{Command: "psql", Then: func(s *Shop) { s.moveTo(s.URL) }}}, // only new sessions get the new path
+	Advice: []Advice{{Command: "ALTER", Then: func(s *Shop) { s.moveTo(s.URL) }}}, // only new sessions get the new path
 }, {
 	Kind: problem.OldTransaction, Cause: "a report", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
@@ -97,7 +97,7 @@ var _ = register([]Incident{{
 		_, err = report.Exec(s.t.Context(), `SET application_name = report; BEGIN; SELECT pg_current_xact_id()`)
 		s.must(err)
 	},
-	Advice: []Advice{{Command: "psql", Then: func(s *Shop) {
+	Advice: []Advice{{Command: "SELECT pg_terminate_backend", Then: func(s *Shop) {
 		poll.Until(s.t, "the end of the connection", func() bool { return len(s.Problems()) == 0 })
 	}}},
 }})

@@ -16,6 +16,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
+	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/stores"
@@ -221,7 +222,7 @@ func (s *shop) problems() (texts string) {
 	for _, p := range s.status().Problems {
 		texts += fmt.Sprintf("%s: %s $ %s\n", p.Kind, strings.ReplaceAll(p.Text, "\n", "; "), p.Fix)
 	}
-	return texts
+	return advice.Plain(texts)
 }
 
 // wantHealthy also fails after an error in the log.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/cli"
+	"github.com/waybill-go/waybill/internal/test/advice"
 )
 
 // changesNothing matches advice that only shows something, or that starts a process, as the repair does.
@@ -31,7 +32,7 @@ func (s *scenario) followAdvice() (ran bool) {
 	}
 	for _, fix := range slices.Sorted(maps.Keys(fixes)) {
 		for line := range strings.SplitSeq(fix, " && ") {
-			if line = strings.Replace(line, " --namespace waybill", "", 1); !changesNothing.MatchString(line) {
+			if line = strings.Replace(advice.Plain(line), " --namespace waybill", "", 1); !changesNothing.MatchString(line) {
 				s.count("advised commands")
 				s.runAdvised(line)
 				ran = true
