@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var fingerprint = regexp.MustCompile(` --fingerprint [a-z]{6}\b`)
+var fingerprint = regexp.MustCompile(` --fingerprint [^aeiou ]{6}\b`)
 
 // Plain removes the fingerprints from a text.
 func Plain(text string) string { return fingerprint.ReplaceAllString(text, "") }

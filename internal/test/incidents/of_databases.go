@@ -77,14 +77,14 @@ var _ = register([]Incident{{
 			CREATE POLICY tenant ON waybill.event AS RESTRICTIVE USING (false);
 			CREATE POLICY "ann's $policy" ON waybill.event AS RESTRICTIVE TO ` + role + ` USING (false)`)
 	},
-	Advice: []Advice{{Command: "DROP POLICY"}},
+	Advice: []Advice{{Command: "CREATE POLICY"}},
 }, {
 	Kind: problem.HiddenTables, Cause: "a twin", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
 		s.moveTo(services.OwnPostgres(s.t).URL) // its role is named like the namespace
 		s.psql(`CREATE TABLE public."ann's $users" (id int); CREATE TABLE waybill."ann's $users" (id int)`)
 	},
-	Advice: []Advice{{Command: "ALTER", Then: func(s *Shop) { s.moveTo(s.URL) }}}, // only new sessions get the new path
+	Advice: []Advice{{Command: "ALTER ROLE", Then: func(s *Shop) { s.moveTo(s.URL) }}}, // only new sessions get the new path
 }, {
 	Kind: problem.OldTransaction, Cause: "a report", setups: nameless, ownServer: "postgres",
 	begin: func(s *Shop) {
