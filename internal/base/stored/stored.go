@@ -18,6 +18,7 @@
 //	event.headers           DeleteHeader                           when a prune deletes the whole event
 //	event.headers           AsynqHeader                            the options of an Asynq task
 //	event.headers           ExpirationHeader                       how long a delivery may wait for its first attempt
+//	event.headers           ScheduleHeader                         the schedule that has fired it
 //	event.keep_seconds      1, with DeleteHeader                   KeepAtOnce
 //	event.name              begins with "waybill."                 an event of Waybill itself
 //	event.suppressed        Deleting                               a prune has deleted a part of the history
@@ -47,6 +48,10 @@ const (
 	QueueRefused = "RabbitMQ refused the message: the queue is full or not available"
 	NeedsRoom    = ": check that it has room for "
 )
+
+// ScheduleHeader has the name of the schedule that has fired an event, so that operators can list its runs. Stores don't
+// return it, because a receiver that copies its headers to another event would make that look like a run.
+const ScheduleHeader = "waybill:schedule"
 
 // These values mark an event for a prune.
 const (

@@ -29,6 +29,7 @@ func TestGoldenValues(t *testing.T) {
 		{stored.KeyOf("日本"), "153929904213574439"},
 		{hex.EncodeToString(stored.TargetDigest("acme")), "822b33ad87c148a0a20a5ba7cd5ebcaa68d36a18e7aad165554903f52ca82757"},
 		{stored.DeleteHeader, "waybill:delete"},
+		{stored.ScheduleHeader, "waybill:schedule"},
 		{stored.KeepAtOnce, "1s"},
 		{stored.Deleting, "a prune is deleting the event"},
 		{stored.StoppedError, "its worker stopped, and the run didn't finish within --drain"},

@@ -6,8 +6,8 @@ import (
 	"github.com/waybill-go/waybill"
 )
 
-// Only a schedule's function knows what it fires, and an event doesn't record its schedule. So relays report the name in
-// their heartbeats, which lets a dashboard in another program link to the runs.
+// Only a schedule's function knows what it fires. So relays report the name in their heartbeats, which lets a
+// dashboard in another program show it.
 
 // fired is what a schedule has fired last: an event, or else an Asynq task.
 type fired struct{ event, taskType string }
