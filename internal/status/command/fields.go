@@ -39,6 +39,7 @@ var Fields = []Field{
 	textField("type", "only Asynq tasks of this `type`", func(a *Action) *string { return &a.TaskType }),
 	textField("error", "only deliveries with this `text` in their last error", func(a *Action) *string { return &a.Error }),
 	{"batch", "only deliveries in the batch with this `id`; only a retry includes nested batches", setBatch, batchText},
+	textField("schedule", "only deliveries of the runs of this `schedule`", func(a *Action) *string { return &a.Own.Schedule }),
 	textField("dedupe-key", "only deliveries of the event with this dedupe `key`", func(a *Action) *string { return &a.Own.DedupeKey }),
 	textField("correlation-id", "only deliveries of the events with this correlation `id`",
 		func(a *Action) *string { return &a.Own.CorrelationID }),
