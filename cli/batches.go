@@ -95,9 +95,14 @@ func printBatchTable(out io.Writer, page []ops.Batch, now time.Time) {
 		"MEMBERS", "UNFINISHED", "SUCCEEDED", "FAILED", "CANCELLED")
 	for _, b := range page {
 		table.add(b.ID, phrase.Brief(b.Name), b.State, stored.ShownName(b.Then), phrase.Clock(b.CreatedAt, now),
-			b.Members, b.Owed, b.Succeeded, b.Failed, b.Cancelled)
+			b.Members, b.Owed, b.Succeeded, b.Failed, b.Cancelled-b.CancelledNested)
 	}
 	table.print(out)
+	for _, b := range page {
+		if b.CancelledNested > 0 {
+			fmt.Fprintf(out, "in batch %d, %s cancelled\n", b.ID, words.Count(b.CancelledNested, "nested batch was", "nested batches were"))
+		}
+	}
 }
 
 func (a *app) showBatch(cmd *cobra.Command, st store.Store, id int64) error {
@@ -114,6 +119,9 @@ func (a *app) showBatch(cmd *cobra.Command, st store.Store, id int64) error {
 
 func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 	printBatchTable(out, []ops.Batch{b.Batch}, now)
+	if b.Note != "" {
+		fmt.Fprintln(out, b.Note)
+	}
 	fmt.Fprintln(out, "\nreceivers that count:", printable(cmp.Or(b.Receivers, "all")))
 	if b.Parent != 0 {
 		fmt.Fprintln(out, "nested in batch", b.Parent)

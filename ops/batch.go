@@ -37,6 +37,8 @@ type Batch struct {
 	Succeeded int64 `json:"succeeded"`
 	Failed    int64 `json:"failed"`
 	Cancelled int64 `json:"cancelled"`
+	// CancelledNested is the part of Cancelled that doesn't stand for deliveries: each cancelled nested batch counts as one.
+	CancelledNested int64 `json:"cancelled_nested,omitempty"`
 
 	CreatedAt time.Time `json:"created_at"`
 	EndedAt   time.Time `json:"ended_at,omitzero"`
@@ -73,7 +75,7 @@ func Batches(ctx context.Context, st store.Store, filter BatchFilter) (page []Ba
 		page[i] = Batch{
 			ID: row.ID, Name: row.Name, Then: row.Event, WaitForFailed: row.WaitForFailed, Members: row.Members,
 			Owed: row.Owed, Succeeded: row.Succeeded, Failed: row.Failed, Cancelled: row.Cancelled,
-			CreatedAt: row.CreatedAt, EndedAt: row.EndedAt, FiredID: row.FiredID,
+			CancelledNested: row.CancelledNested, CreatedAt: row.CreatedAt, EndedAt: row.EndedAt, FiredID: row.FiredID,
 			Receivers: strings.Join(row.Receivers, ", "), Parent: row.Parent, OpenNested: row.OpenNested,
 		}
 		if err := page[i].describe(ctx, st, now, row); err != nil {

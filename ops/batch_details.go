@@ -3,6 +3,7 @@ package ops
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/waybill-go/waybill"
@@ -16,6 +17,10 @@ import (
 // BatchDetails is a batch with its nested batches and the failures that are still unresolved.
 type BatchDetails struct {
 	Batch
+	// Deliveries is how many deliveries a list of the batch has now.
+	Deliveries int64 `json:"deliveries"`
+	// Note says why that list differs from the totals of an ended batch, as it does after a prune or a retry.
+	Note string `json:"note,omitempty"`
 	// StillFailed counts the failed deliveries that nobody has retried or dismissed. Unlike Failed, it keeps changing after
 	// the batch has ended. It doesn't include those of nested batches.
 	StillFailed int64 `json:"still_failed"`
@@ -66,6 +71,9 @@ func InspectBatch(ctx context.Context, st store.Store, id int64) (*BatchDetails,
 			details.NestedFailures = append(details.NestedFailures, NestedFailure{one.ID, one.Failed})
 		}
 	}
+	if err := details.compareWithList(ctx, st); err != nil {
+		return nil, err
+	}
 	if err := details.noteFailedCompletion(ctx, st); err != nil {
 		return nil, err
 	}
@@ -73,6 +81,28 @@ func InspectBatch(ctx context.Context, st store.Store, id int64) (*BatchDetails,
 		details.RetryWarning, err = read.BatchRetryWarning(ctx, st, id)
 	}
 	return details, err
+}
+
+// compareWithList sets Deliveries and Note.
+func (b *BatchDetails) compareWithList(ctx context.Context, st store.Store) error {
+	cancelled := b.Cancelled - b.CancelledNested
+	counted := b.Owed + b.Succeeded + b.Failed + cancelled
+	if b.Deliveries = counted; b.EndedAt.IsZero() {
+		return nil
+	}
+	now, err := batches.TableOf(st).Recount(ctx, b.ID)
+	now.Cancelled -= now.CancelledNested
+	b.Deliveries = now.Owed + now.Succeeded + now.Failed + now.Cancelled
+	switch {
+	case b.Deliveries < counted:
+		b.Note = words.Count(counted-b.Deliveries, "of these deliveries is", "of these deliveries are") +
+			" no longer listed, usually because of a prune"
+	case now.Owed > 0 || now.Succeeded != b.Succeeded || now.Failed != b.Failed || now.Cancelled != cancelled:
+		b.Note = fmt.Sprintf("its deliveries have changed since the batch ended. It now has %s unfinished, %s succeeded, "+
+			"%s failed and %s cancelled",
+			words.Grouped(now.Owed), words.Grouped(now.Succeeded), words.Grouped(now.Failed), words.Grouped(now.Cancelled))
+	}
+	return err
 }
 
 // noteFailedCompletion names the last step of a repair, because a retry of the batch doesn't include its completion event.

@@ -53,8 +53,9 @@ func batchPage(r *request) (_ any, err error) {
 // batchProgress counts the deliveries of a batch, for the pages that show its progress bar.
 type batchProgress struct{}
 
-func (batchProgress) Finished(b ops.Batch) int64 { return b.Succeeded + b.Failed + b.Cancelled }
-func (p batchProgress) Total(b ops.Batch) int64  { return p.Finished(b) + b.Owed }
+func (batchProgress) CancelledOf(b ops.Batch) int64 { return b.Cancelled - b.CancelledNested }
+func (p batchProgress) Finished(b ops.Batch) int64  { return b.Succeeded + b.Failed + p.CancelledOf(b) }
+func (p batchProgress) Total(b ops.Batch) int64     { return p.Finished(b) + b.Owed }
 
 func cancelBatch(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if batchParam.of(r) == 0 {
