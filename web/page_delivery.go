@@ -77,7 +77,7 @@ type moment struct {
 	At      time.Time
 	Attempt *store.Attempt
 	Said    string // answer or error of the attempt
-	Same    bool   // the attempt before had the same error
+	Same    bool   // the attempt before had the same error and the same answer
 	LeftOut int    // how many runs like this one came just before it
 	Done    *ops.Done
 }
@@ -87,13 +87,12 @@ func moments(d ops.DeliveryDetails) (all []moment) {
 	for i := range d.Done { // before the attempts, because a retry and its attempt can have the same time
 		all = append(all, moment{At: d.Done[i].At, Done: &d.Done[i]})
 	}
-	lastError := ""
+	before := ""
 	for attempt, leftOut := range phrase.ShownAttempts(d.History) {
-		all = append(all, moment{
-			At: attempt.EndedAt, Attempt: attempt, Said: phrase.Said(attempt, "\n"),
-			Same: attempt.Error != "" && attempt.Error == lastError && !strings.Contains(lastError, secrets.Hidden), LeftOut: leftOut,
-		})
-		lastError = attempt.Error
+		said := phrase.Said(attempt, "\n")
+		same := attempt.Error != "" && said == before && !strings.Contains(said, secrets.Hidden)
+		all = append(all, moment{At: attempt.EndedAt, Attempt: attempt, Said: said, Same: same, LeftOut: leftOut})
+		before = said
 	}
 	slices.SortStableFunc(all, func(a, b moment) int { return a.At.Compare(b.At) })
 	return all

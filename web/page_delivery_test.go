@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/ops"
+	"github.com/waybill-go/waybill/store"
 )
 
 // addSync adds a receiver whose deliveries all have the key "a&b c".
@@ -78,4 +80,16 @@ func TestTimelineFoldsSnoozesAndOutages(t *testing.T) {
 			"Snoozed", "(3 similar runs", "Destination unavailable", "(4 similar runs", "Attempt 1 succeeded")
 		b.shows(b.get("ada", "errors"), 200, "no route")
 	})
+}
+
+// The letters that stand for an answer in an error leave out its digits, so these three errors are equal.
+func TestTimelineShowsAnAnswerThatOnlyDiffersInItsDigits(t *testing.T) {
+	t.Parallel()
+	var d ops.DeliveryDetails
+	for _, code := range []string{"4001", "4001", "4002"} {
+		d.History = append(d.History, store.Attempt{Error: "400 Bad Request (answer kqzt)", Answer: "error " + code})
+	}
+	if all := moments(d); !all[1].Same || all[2].Same {
+		t.Errorf("only the second attempt is like the one before it, but the timeline has %+v", all)
+	}
 }
