@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -31,6 +32,10 @@ func (v Verdict) Outlook(s *read.State, r *read.Receiver) Outlook {
 		return o
 	}
 	if r.DoneIn == 0 && r.Waiting+heldSlots(r) > 0 { // their time is unknown
+		return o
+	}
+	// The rates are those of the other keys. They say neither when a key's pause ends, nor how fast it will run then.
+	if r.Waits.Paused > 0 || (r.Keys(flow.Deferred) > 0 && r.Waits.Limited > 0) {
 		return o
 	}
 	// The work ends no sooner than the last backoff or lost run. Those do not make a backlog late.
