@@ -79,16 +79,6 @@ func (r *Report) Sentence() string {
 	return fmt.Sprintf("A queue lease of %s is too short. Use %s.", judged, recommended)
 }
 
-// Reason returns the wait that the lease has to cover.
-func (r *Report) Reason() string {
-	if r.measured {
-		return fmt.Sprintf("Messages have waited %s in the queue.", Short(r.Wait))
-	}
-	return fmt.Sprintf("The last message waits %s ÷ %s = %s. A reserve of %s for slower workers and chance makes that %s.",
-		Count(int(math.Round(r.MinLease*r.Load.Drain))), rateText(r.Load.Drain), inSeconds(r.MinLease),
-		inSeconds(r.Lease-r.MinLease), inSeconds(r.Lease))
-}
-
 // Effects returns what happens with the judged lease.
 func (r *Report) Effects() []string {
 	effects := []string{
@@ -122,6 +112,7 @@ func (r *Report) Input() string {
 		return r.Replay.input()
 	}
 	load := r.Load
+	run := Short(load.Run.Seconds())
 	rate := "a throughput of " + rateText(load.Drain)
 	switch {
 	case load.RateLimit > 0:
@@ -129,13 +120,13 @@ func (r *Report) Input() string {
 	case load.Samples > 0:
 		rate += fmt.Sprintf(" (measured on %s runs)", Count(load.Samples))
 	case r.question.Load.Drain == 0 || r.question.Load.Samples > 0:
-		rate += " (usable slots ÷ run time)"
+		rate, run = rate+" (usable slots ÷ run time)", r.runOfCapacity()
 	}
 	var parts list
 	parts.add(load.Backlog > 0, "a backlog of "+words.Count(load.Backlog, "delivery", "deliveries"))
 	parts.add(r.question.Load.Arrivals > 0, "arrivals of "+rateText(r.question.Load.Arrivals))
 	parts.add(load.Workers > 0, slotsText(r.AllSlots()))
-	parts.add(load.Run > 0, "an average run time of "+Short(load.Run.Seconds()))
+	parts.add(load.Run > 0, "an average run time of "+run)
 	if len(parts) > 0 {
 		rate = strings.Join(parts, ", ") + " and " + rate
 	}
@@ -177,8 +168,11 @@ func Count(n int) string { return words.Grouped(n) }
 
 // Span formats seconds like 15m, not 15m0s.
 func Span(seconds float64) string {
-	text := time.Duration(seconds * float64(time.Second)).Round(time.Millisecond).String()
-	return strings.Replace(strings.Replace(text, "h0m0s", "h", 1), "m0s", "m", 1)
+	return exactSpan(time.Duration(seconds * float64(time.Second)).Round(time.Millisecond))
+}
+
+func exactSpan(length time.Duration) string {
+	return strings.Replace(strings.Replace(length.String(), "h0m0s", "h", 1), "m0s", "m", 1)
 }
 
 // Length formats a lease like 900s (15m).

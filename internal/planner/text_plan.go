@@ -3,7 +3,6 @@ package planner
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -71,46 +70,6 @@ func (r *Report) answer() []string {
 		"with --live or --arrivals-from.")
 	lines.addf(r.rate() > fastDrain && r.Load.Samples == 0, "Check that your database and your queue can handle that throughput.")
 	return lines
-}
-
-// arithmetic returns the calculations behind the forecast and the advice, so that a reader can check them.
-func (r *Report) arithmetic() (lines list) {
-	q, load := r.question, r.Load
-	arrivals, run := q.Load.Arrivals, load.Run.Seconds()
-	lines.addf(load.Workers > 0 && run > 0 && q.Load.Drain == 0, "The capacity is %s ÷ %s = %s.",
-		words.Count(load.Workers, "usable slot", "usable slots"), Short(run), rateText(load.Drain))
-	if load.Backlog > 0 && !r.endless && r.rate() > arrivals {
-		left := rateText(r.rate())
-		if arrivals > 0 {
-			left = "(" + left + " − " + rateText(arrivals) + " of arrivals)"
-		}
-		lines.addf(true, "The backlog is %s ÷ %s = %s of work.",
-			Count(load.Backlog), left, inSeconds(float64(load.Backlog)/(r.rate()-arrivals)))
-	}
-	needed, rate := arrivals, rateText(arrivals)
-	if r.Within > 0 && load.Backlog > 0 {
-		needed, rate = needed+float64(load.Backlog)/r.Within, Count(load.Backlog)+" ÷ "+Span(r.Within)
-		if arrivals > 0 {
-			rate += " + " + rateText(arrivals)
-		}
-		rate = "(" + rate + ")"
-	}
-	busy, usable := needed*run, q.usable(r.advised())
-	if busy = math.Round(10*busy) / 10; busy > 0 && float64(usable) > busy && (r.Within > 0 || load.Backlog == 0) {
-		parts := list{plot.Number(busy) + " busy", plot.Number(math.Round(10*(float64(usable)-busy))/10) + " in reserve"}
-		parts.add(r.advised() > usable, Count(r.advised()-usable)+" kept free")
-		lines.addf(true, "The busy slots come to %s × %s = %s, so the advice is %s = %s.",
-			rate, Short(run), plot.Number(busy), strings.Join(parts, " + "), slotsText(r.advised()))
-	}
-	return lines
-}
-
-// inSeconds formats the result of a division like 1,400s (23m20s).
-func inSeconds(seconds float64) string {
-	if seconds < 60 {
-		return Short(seconds)
-	}
-	return Count(int(math.Round(seconds))) + "s (" + Span(math.Round(seconds)) + ")"
 }
 
 // advice returns the slots or the rate to use, or "" if the question has no goal.
