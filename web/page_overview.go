@@ -80,7 +80,7 @@ type laneStages struct {
 // Wait returns the wait in the queue that the picture compares with the lease.
 func (l laneStages) Wait() float64 { return max(l.OldestWait, l.Times.Queue.P99) }
 
-// gauge compares a wait in the queue with the queue lease. part_chart.html draws it.
+// gauge compares a wait in the queue with the queue lease. part_history.html draws it.
 type gauge struct{ Tone, Wait, Lease string }
 
 func newGauge(wait, lease float64) gauge {

@@ -54,14 +54,9 @@ func (*picture) ToneOf(figure plot.Figure) string {
 	return map[string]string{plot.Green: "good", plot.Amber: "warn", plot.Red: "bad"}[figure.Color]
 }
 
-// inline draws a chart for a page, with its heading. The text of an SVG shrinks with it, so there is a second drawing
-// for phones. sizing.css shows the one that fits, and replaces the colours.
+// inline draws a chart for a page, with its heading.
 func inline(chart plot.Chart) template.HTML {
 	escaped := template.HTMLEscapeString
-	html := fmt.Sprintf("<figcaption><h2>%s</h2><p>%s</p></figcaption>", escaped(chart.Title), escaped(chart.Subtitle))
-	for _, chart.Width = range []float64{554, 342} {
-		_, svg, _ := strings.Cut(chart.SVG(), "?>") // package plot escapes all texts
-		html += svg
-	}
-	return template.HTML(html)
+	heading := fmt.Sprintf("<figcaption><h2>%s</h2><p>%s</p></figcaption>", escaped(chart.Title), escaped(chart.Subtitle))
+	return template.HTML(heading) + inWidths(chart, 554, 342)
 }

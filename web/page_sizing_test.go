@@ -407,11 +407,11 @@ func TestSizingSliders(t *testing.T) {
 		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 			t.Errorf("the page has %q, which its policy forbids", inline)
 		}
-		style := b.get(http.StatusOK, "/static/sizing.css")
+		style := b.get(http.StatusOK, "/static/charts.css")
 		_, charts, _ := strings.Cut(page, "<main") // the mark has its own colours
 		for _, color := range regexp.MustCompile(`(fill|stroke)="#[0-9a-f]+"`).FindAllString(charts, -1) {
 			if !strings.Contains(style, "["+color+"]") {
-				t.Errorf("%s of a chart is not in sizing.css, so it stays the same in the dark", color)
+				t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
 			}
 		}
 		for _, query := range []string{"backlog=-1", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1s", "run=0", "within=0&workers=0", "p50=1s", "outage=1h", "rate_limit=-1", "processes=-1", "no_window=2", "question=why", "growth=0", "cv=-1", "arrivals=-1", "backlog=1000000&workers=1&run=1h"} {

@@ -65,7 +65,7 @@ func (r *Report) backlogChart() plot.Chart {
 	}
 	if advised := r.advised(); advised > 0 && (advised != r.AllSlots() || r.RateNeeded > 0) &&
 		(r.Load.Backlog > 0 || r.endless) {
-		line := plot.Line{Name: slotsText(advised), Color: plot.Green, Dashed: true}
+		line := plot.Line{Name: slotsText(advised), Color: plot.Green, Dashes: plot.Dashed}
 		if r.RateNeeded > 0 {
 			line.Name += " at " + rateText(r.RateNeeded)
 		}
@@ -175,7 +175,7 @@ func (r *Report) slotsChart() plot.Chart {
 	slices.Sort(counts)
 
 	lines := []plot.Line{
-		{Name: r.percentile() + " wait", Color: plot.Blue}, {Name: "p50 wait", Color: plot.Blue, Dashed: true},
+		{Name: r.percentile() + " wait", Color: plot.Blue}, {Name: "p50 wait", Color: plot.Blue, Dashes: plot.Dashed},
 	}
 	if r.Load.Backlog > 0 && r.question.Load.Arrivals > 0 { // without arrivals, that is about the longest wait
 		lines = append(lines, plot.Line{Name: "Backlog gone in", Color: plot.Amber})

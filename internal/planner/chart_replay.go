@@ -71,7 +71,7 @@ func (p *Replay) trafficChart() plot.Chart {
 	if advised := p.Workers * p.WorkerSlots; advised > 0 && advised != slots.All && !p.lacksWork() {
 		_, backlog := p.demand.Course(p.withWorkers(p.Workers), width)
 		waiting.Lines = append(waiting.Lines, line(workersText(p.Workers)+" (needed)", plot.Green, backlog, 1))
-		waiting.Lines[1].Dashed, most = true, max(most, slices.Max(backlog))
+		waiting.Lines[1].Dashes, most = plot.Dashed, max(most, slices.Max(backlog))
 	}
 	waiting.Max = plot.Limit(max(5, most), 5)
 	chart := plot.Chart{
@@ -138,7 +138,7 @@ func (p *Replay) workersChart() plot.Chart {
 	if p.showsWait() {
 		long.Dots = []plot.Point{{X: float64(p.Slots) / size, Y: p.LongWait / unit}}
 	}
-	usual := plot.Line{Name: "p50 wait", Color: plot.Blue, Dashed: true}
+	usual := plot.Line{Name: "p50 wait", Color: plot.Blue, Dashes: plot.Dashed}
 	for _, workers := range slices.Compact(counts) {
 		waits := p.demand.Waits(p.withWorkers(workers), q.Load.Confidence)
 		long.Points = append(long.Points, plot.Point{X: float64(workers), Y: waits.Long / unit})

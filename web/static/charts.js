@@ -4,11 +4,15 @@ let shownChart = null, shownPeriod = null;
 
 const periodsOf = (chart) => JSON.parse(chart.dataset.chart);
 
+// The first line of a drawing is its time axis. Only one of the drawings is visible.
+const axisOf = (chart) =>
+  [...chart.querySelectorAll(":scope > svg > polyline:first-of-type")].map((line) => line.getBoundingClientRect()).find((box) => box.width);
+
 // showPeriod hides the values if index is null.
 function showPeriod(chart, index) {
   if (shownChart && shownChart !== chart) shownChart.querySelector(".values").hidden = true;
   shownChart = chart;
-  if (!chart) return;
+  if (!chart?.isConnected) return;
   const box = chart.querySelector(".values");
   box.hidden = index === null;
   shownPeriod = index;
@@ -17,20 +21,20 @@ function showPeriod(chart, index) {
   const periods = periodsOf(chart);
   shownPeriod = Math.max(0, Math.min(periods.length - 1, index));
   box.querySelectorAll("[data-value]").forEach((field, i) => { field.textContent = periods[shownPeriod][i]; });
-  const panel = chart.querySelector(".panel").getBoundingClientRect();
+  const panel = axisOf(chart);
   const x = panel.width * shownPeriod / (periods.length - 1);
-  for (const cursor of chart.querySelectorAll(".cursor")) cursor.setAttribute("transform", `translate(${x})`);
+  const cursor = panel.left - chart.getBoundingClientRect().left + x;
+  chart.querySelector(".cursor").style.left = `${cursor}px`;
 
   // The box is beside the cursor, on the side with more room.
-  const beside = x > panel.width / 2 ? x - box.offsetWidth - 12 : x + 12;
-  const left = panel.left - chart.getBoundingClientRect().left + beside;
+  const left = x > panel.width / 2 ? cursor - box.offsetWidth - 12 : cursor + 12;
   box.style.left = `${Math.max(0, Math.min(chart.offsetWidth - box.offsetWidth, left))}px`;
 }
 
 function point(event) {
   const chart = event.target.closest?.("[data-chart]");
   if (chart) {
-    const panel = chart.querySelector(".panel").getBoundingClientRect();
+    const panel = axisOf(chart);
     showPeriod(chart, Math.round((event.clientX - panel.left) / panel.width * (periodsOf(chart).length - 1)));
   } else if (!document.activeElement?.matches("[data-chart]:focus-visible")) {
     showPeriod(shownChart, null);

@@ -31,24 +31,30 @@ type Chart struct {
 	Subtitle string
 	XLabel   string // with the unit
 	XMax     float64
+	Ticks    []Mark // of the x axis, at equal distances; nil means round numbers
 	Panels   []Panel
 	Marks    []Mark
 }
 
 // Panel has lines and areas with the same y axis. Both are cut off at its edges.
 type Panel struct {
-	Label string // with the unit
-	Max   float64
-	Lines []Line
-	Areas []Area
+	Label  string // with the unit
+	Max    float64
+	Height float64 // in pixels; 0 is 190
+	Lines  []Line
+	Areas  []Area
 }
 
-// Line is a curve. A Y of NaN makes a gap.
+// Dashed is the usual value of Line.Dashes.
+const Dashed = "6 4"
+
+// Line is a curve. A Y of NaN makes a gap, and a single point between gaps is a dot.
 type Line struct {
 	Name   string
 	Color  string
 	Points []Point
-	Dashed bool
+	Dashes string  // the lengths of its dashes and gaps, in pixels
+	Shaded bool    // down to the x axis
 	Dots   []Point // that stand out
 }
 
@@ -99,13 +105,13 @@ type style struct {
 }
 
 // frame is the place of a panel in the document. It converts the units of the axes to pixels.
-type frame struct{ left, right, top, xMax, yMax float64 }
+type frame struct{ left, right, top, height, xMax, yMax float64 }
 
-func (f frame) bottom() float64 { return f.top + panelHeight }
+func (f frame) bottom() float64 { return f.top + f.height }
 
 func (f frame) at(p Point) Point {
 	const far = 1000 // panels away; browsers draw lines to more distant points wrongly
-	return Point{f.left + (f.right-f.left)*min(p.X/f.xMax, far), f.bottom() - panelHeight*min(p.Y/f.yMax, far)}
+	return Point{f.left + (f.right-f.left)*min(p.X/f.xMax, far), f.bottom() - f.height*min(p.Y/f.yMax, far)}
 }
 
 func (f frame) all(points []Point) (pixels []Point) {
@@ -123,14 +129,14 @@ func (c Chart) draw(on *svg, x, y float64) float64 {
 	}
 	for i, panel := range c.Panels {
 		on.text(x, y+plain, panel.Label, style{size: small, color: quiet})
-		f.top, f.yMax = y+row+12, panel.Max
+		f.top, f.height, f.yMax = y+row+12, cmp.Or(panel.Height, panelHeight), panel.Max
 		if i == 0 {
 			f.top += 10 // for the labels of the marks
 		}
 		panel.draw(on, f)
 		for _, mark := range c.Marks {
 			at := f.at(Point{X: mark.X}).X
-			on.line([]Point{{at, f.top - 8}, {at, f.bottom()}}, mark.Color, 1.25, false)
+			on.line([]Point{{at, f.top - 8}, {at, f.bottom()}}, mark.Color, 1.25, "")
 		}
 		if i == 0 {
 			c.labelMarks(on, f, x)
@@ -150,10 +156,16 @@ func (c Chart) draw(on *svg, x, y float64) float64 {
 // axis draws the x axis below a panel, and returns its lower end.
 func (c Chart) axis(on *svg, f frame) float64 {
 	y := f.bottom()
-	for _, tick := range ticks(c.XMax, max(5, c.Width/80)) {
-		at := f.at(Point{X: tick}).X
-		on.line([]Point{{at, y}, {at, y + 4}}, Grey, 1, false)
-		on.text(at, y+18, Number(tick), style{size: small, color: quiet, anchor: "middle"})
+	all, every := c.Ticks, 1+int(56*float64(len(c.Ticks))/(f.right-f.left))
+	if all == nil {
+		for _, tick := range ticks(c.XMax, max(5, c.Width/80)) {
+			all = append(all, Mark{X: tick, Label: Number(tick)})
+		}
+	}
+	for i := 0; i < len(all); i += every {
+		at := f.at(Point{X: all[i].X}).X
+		on.line([]Point{{at, y}, {at, y + 4}}, Grey, 1, "")
+		on.text(at, y+18, all[i].Label, style{size: small, color: quiet, anchor: "middle"})
 	}
 	on.text((f.left+f.right)/2, y+36, c.XLabel, style{size: small, color: quiet, anchor: "middle"})
 	return y + 38
@@ -186,20 +198,21 @@ func (c Chart) labelMarks(on *svg, f frame, x float64) {
 
 // draw draws the grid, the y axis and the data.
 func (p Panel) draw(on *svg, f frame) {
-	for _, tick := range ticks(p.Max, 5) {
+	for _, tick := range ticks(p.Max, 5*f.height/panelHeight) {
 		at, color := f.at(Point{Y: tick}).Y, grid
 		if tick == 0 {
 			color = Grey
 		}
-		on.line([]Point{{f.left, at}, {f.right, at}}, color, 1, false)
+		on.line([]Point{{f.left, at}, {f.right, at}}, color, 1, "")
 		on.text(f.left-8, at+4, Number(tick), style{size: small, color: quiet, anchor: "end"})
 	}
-	on.begin(f.left, f.top-2, f.right-f.left, panelHeight+4)
+	on.begin(f.left, f.top-2, f.right-f.left, f.height+4)
 	for _, area := range p.Areas {
 		upper := f.all(area.Upper)
 		slices.Reverse(upper)
 		on.polygon(append(f.all(area.Lower), upper...), area.Color, area.Opacity)
 	}
+	var dots []Line
 	for _, line := range p.Lines {
 		var piece []Point
 		for _, point := range slices.Concat(line.Points, []Point{{Y: math.NaN()}}) {
@@ -207,14 +220,19 @@ func (p Panel) draw(on *svg, f frame) {
 				piece = append(piece, point)
 				continue
 			}
+			if len(piece) > 1 && line.Shaded {
+				on.polygon(f.all(append(piece, Point{X: piece[len(piece)-1].X}, Point{X: piece[0].X})), line.Color, 0.12)
+			}
 			if len(piece) > 1 {
-				on.line(f.all(piece), line.Color, 2.25, line.Dashed)
+				on.line(f.all(piece), line.Color, 2.25, line.Dashes)
+			} else if len(piece) == 1 {
+				dots = append(dots, Line{Color: line.Color, Dots: piece})
 			}
 			piece = nil
 		}
 	}
 	on.end()
-	for _, line := range p.Lines {
+	for _, line := range append(dots, p.Lines...) {
 		for _, dot := range line.Dots {
 			if dot.Y <= p.Max { // false for NaN
 				on.dot(f.at(dot), line.Color)
@@ -236,7 +254,7 @@ func (p Panel) legend(on *svg, left, y, right float64) float64 {
 		x += wide + 14
 	}
 	for _, line := range p.Lines {
-		entry(line.Name, func() { on.line([]Point{{x, y - 4}, {x + 20, y - 4}}, line.Color, 2.25, line.Dashed) })
+		entry(line.Name, func() { on.line([]Point{{x, y - 4}, {x + 20, y - 4}}, line.Color, 2.25, line.Dashes) })
 	}
 	for _, area := range p.Areas {
 		entry(area.Name, func() {

@@ -28,7 +28,7 @@ const (
 func (s Sheet) SVG() string {
 	return s.document(sheetWidth, func(on *svg, y float64) float64 {
 		const inner = sheetWidth - 2*margin
-		rule := func(y float64) { on.line([]Point{{margin, y}, {margin + inner, y}}, grid, 1, false) }
+		rule := func(y float64) { on.line([]Point{{margin, y}, {margin + inner, y}}, grid, 1, "") }
 		rule(y)
 		bottom := y
 		for i, figure := range s.Figures {

@@ -34,10 +34,10 @@ func (s *svg) rect(x, y, w, h float64, fill string) {
 	fmt.Fprintf(&s.body, "<rect x=%q y=%q width=%q height=%q fill=%q/>\n", px(x), px(y), px(w), px(h), fill)
 }
 
-func (s *svg) line(points []Point, color string, width float64, dashed bool) {
+func (s *svg) line(points []Point, color string, width float64, dashes string) {
 	more := ""
-	if dashed {
-		more = ` stroke-dasharray="6 4"`
+	if dashes != "" {
+		more = ` stroke-dasharray="` + dashes + `"`
 	}
 	fmt.Fprintf(&s.body, "<polyline points=%q fill=\"none\" stroke=%q stroke-width=%q stroke-linejoin=\"round\"%s/>\n",
 		path(points), color, px(width), more)

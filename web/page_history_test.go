@@ -14,6 +14,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
+	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
@@ -114,11 +115,11 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 		return pages.Period{Traffic: pages.Traffic{Succeeded: int64(4 * minutes)}, Minutes: minutes, Counted: minutes}
 	}
 	c := chart{History: &pages.History{Step: 900, Periods: []pages.Period{steady(15), steady(15), {}, steady(15), steady(2)}}}
-	c.draw(chartRanges[1])
-	if got, want := c.Panels[0].Lines[1].Path, "M0.00,0.0L0.00,0.0L25.00,0.0M75.00,0.0L75.00,0.0L100.00,0.0"; got != want {
+	rates := c.timeline(chartRanges[1]).Panels[0]
+	if got, want := fmt.Sprint(rates.Lines[1].Points), "[{0 4} {1 4} {2 NaN} {3 4} {4 4}]"; got != want {
 		t.Errorf("the line of the successes is %s, want %s", got, want)
 	}
-	if got := fmt.Sprint(c.Gaps); got != "[{25.00% 50.00%}]" {
+	if got := fmt.Sprint(rates.Areas[0].Lower); got != "[{1 0} {1 +Inf} {3 +Inf} {3 0}]" {
 		t.Errorf("the gaps are %s, want one in the middle", got)
 	}
 	row := curve([]pages.Minute{{Done: 4}, {Unknown: true}, {Done: 4}, {Done: 1}})
@@ -133,12 +134,11 @@ func TestASpikeDoesNotFlattenTheChart(t *testing.T) {
 	for i := range c.History.Periods {
 		c.History.Periods[i] = pages.Period{Traffic: pages.Traffic{Arrived: 100, Succeeded: 100}, Minutes: 1, Counted: 1}
 	}
-	for arrived, want := range map[int64]string{250: "top 320, peaks []", 5000: "top 120, peaks [{100.00% 5,000/min}]"} {
+	for arrived, want := range map[int64]string{250: "top 300, peaks []", 5000: "top 150, peaks [{59 Arrived: 5,000/min " + plot.Blue + "}]"} {
 		c.History.Periods[59].Arrived = arrived
-		c.draw(chartRanges[0])
-		p := c.Panels[0]
-		if got := fmt.Sprintf("top %s, peaks %v", p.Ticks[4].Label, p.Peaks); got != want || strings.Contains(p.Lines[0].Path, "-") {
-			t.Errorf("with %d arrivals, the chart has %s and the line %s, want %s", arrived, got, p.Lines[0].Path, want)
+		drawn := c.timeline(chartRanges[0])
+		if got := fmt.Sprintf("top %v, peaks %v", drawn.Panels[0].Max, drawn.Marks); got != want {
+			t.Errorf("with %d arrivals, the chart has %s, want %s", arrived, got, want)
 		}
 	}
 }
@@ -156,7 +156,7 @@ func TestAReceiverChartsItsRunTimeAndWait(t *testing.T) {
 		time.Sleep(50 * time.Second)
 		for _, shown := range chartRanges {
 			b.shows(b.get("rita", "receiver?name=slow&range="+shown.Name), 200, "Run time and wait in the last "+shown.Name,
-				"Median run time 1.5 s", "Wait, in seconds Median wait 20 s", "Based on 2 runs")
+				"Median run time 1.5 s", "Wait, in seconds: Median wait 20 s", "Based on 2 runs")
 		}
 		b.shows(b.get("rita", "api/receiver?name=slow"), 200, `"run_times":{"history":{"periods":[`, `"sampled":false`)
 	})

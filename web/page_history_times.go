@@ -4,11 +4,12 @@ import (
 	"math"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/ops"
 )
 
-// timesChart shows how long a receiver's deliveries ran and waited. receiver.html draws it.
+// timesChart shows how long a receiver's deliveries ran and waited. receiver.html shows it.
 type timesChart struct {
 	// History is null if it can't be read. Error then says why.
 	History *pages.RunTimes `json:"history"`
@@ -30,32 +31,31 @@ func (c *timesChart) draw(shown chartRange) {
 	for _, period := range c.History.Periods {
 		starts, runs, waits = append(starts, period.At), append(runs, period.Run), append(waits, period.Wait)
 	}
-	c.drawing = newDrawing(shown, starts,
-		timesPanel("run time", runs, c.History.Total.Run), timesPanel("wait", waits, c.History.Total.Wait))
+	t := newTimeline(shown, starts)
+	t.addTimes("run time", runs, c.History.Total.Run)
+	t.addTimes("wait", waits, c.History.Total.Wait)
+	c.drawing = t.drawing()
 }
 
-func timesPanel(what string, spreads []pages.Spread, total pages.Spread) panel {
-	line := func(name, label string, value func(pages.Spread) float64) series {
-		s := series{Name: name, Label: label + " " + what, text: preciseSpan, unknown: "no runs"}
-		if total.Count > 0 {
-			s.Total = preciseSpan(value(total))
+func (t *timeline) addTimes(what string, spreads []pages.Spread, total pages.Spread) {
+	of := func(line plot.Line, value func(pages.Spread) float64) series {
+		s := series{Line: line, total: preciseSpan(value(total)), text: preciseSpan, unknown: "no runs"}
+		if total.Count == 0 {
+			s.total = ""
 		}
 		for _, spread := range spreads {
 			if spread.Count == 0 {
-				s.values = append(s.values, math.NaN())
+				s.add(math.NaN())
 			} else {
-				s.values = append(s.values, value(spread))
+				s.add(value(spread))
 			}
 		}
 		return s
 	}
-	p := panel{Name: "times", Series: []series{
-		line("median", "Median", func(s pages.Spread) float64 { return s.Median }),
-		line("p99", "p99", func(s pages.Spread) float64 { return s.P99 }),
-	}}
-	name, length := unitFor(ceiling(p.Series...))
-	p.Unit = title(what) + ", in " + name
-	return p.scaled(length.Seconds(), 4)
+	median := of(plot.Line{Name: "Median " + what, Color: plot.Blue}, func(s pages.Spread) float64 { return s.Median })
+	p99 := of(plot.Line{Name: "p99 " + what, Color: plot.Amber, Dashes: plot.Dashed}, func(s pages.Spread) float64 { return s.P99 })
+	name, length := unitFor(ceiling(median, p99))
+	t.addPanel(plot.Panel{Label: title(what) + ", in " + name, Height: 114}, length.Seconds(), median, p99)
 }
 
 // unitFor returns the unit for an axis that goes up to a number of seconds.
