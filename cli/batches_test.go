@@ -107,6 +107,7 @@ func TestRepairTheFailuresOfOneBatch(t *testing.T) {
 		b.reports("part of batch 1", "show", strings.Fields(strings.Split(b.succeeds("list", "--batch", "1").out, "\n")[1])[0])
 		b.reports("retried: 1", "retry", "--batch", "1", "--handled")
 		b.reports("no failed members are left to retry: they have been retried, dismissed or pruned", "batches", "1")
+		b.reports("its deliveries have changed since the batch ended. It now has 1 unfinished, 0 succeeded, 0 failed", "batches", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "2", "--status", "failed")
 		for _, name := range []string{"list", "retry", "cancel", "errors"} {
