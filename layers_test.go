@@ -1,6 +1,8 @@
 package waybill_test
 
 import (
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"regexp"
@@ -129,6 +131,31 @@ func TestLayers(t *testing.T) {
 		i := slices.IndexFunc(all, func(path string) bool { return matches(path, testSupport) })
 		if i >= 0 && !matches(name, testSupport) {
 			t.Errorf("%s depends on %s, which is for tests", name, all[i])
+		}
+	}
+}
+
+// The commands and the dashboard get their data and their actions from ops and console, so that they can't disagree.
+func TestOperatorsToolsUseOneLayer(t *testing.T) {
+	t.Parallel()
+	const (
+		below   = "@/internal/status/... @/internal/feature/... @/internal/storage/... @/internal/flow/... @/internal/engine/..."
+		allowed = "@/internal/status/console/... @/internal/status/command @/internal/status/phrase @/internal/flow/share"
+		// These open, migrate or serve a store.
+		exempt = "cli/cli.go cli/app_open.go cli/app_own.go cli/app_process.go cli/migrate.go cli/relay_stock.go"
+	)
+	for _, folder := range []string{"cli", "web"} {
+		for _, name := range listPackages(t, "-f", `{{.ImportPath}} {{join .GoFiles " "}}`)["@/"+folder] {
+			file, err := parser.ParseFile(token.NewFileSet(), folder+"/"+name, nil, parser.ImportsOnly)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, spec := range file.Imports {
+				path := strings.Replace(strings.Trim(spec.Path.Value, `"`), module, "@", 1)
+				if matches(path, below) && !matches(path, allowed) && !matches(folder+"/"+name, exempt) {
+					t.Errorf("%s/%s imports %s: move that work to package ops or console", folder, name, path)
+				}
+			}
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/waybill-go/waybill/backend"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
@@ -532,7 +532,7 @@ func TestBooksBalanceWithExpiriesAndCancels(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		m.run(newPlainQueue(time.Second/2), 30)
 
-		var want pages.Traffic
+		var want console.Traffic
 		random := rand.New(rand.NewPCG(1, 2))
 		fire := func(event any, ends *int64) store.Filter {
 			n := 2 + random.Int64N(3)
@@ -574,7 +574,7 @@ func TestBooksBalanceWithExpiriesAndCancels(t *testing.T) {
 		time.Sleep(25 * time.Second)
 
 		report := m.status()
-		history, err := new(pages.Histories).Read(ctx, report, "", time.Hour)
+		history, err := new(console.Histories).Read(ctx, report, "", time.Hour)
 		m.ok(err)
 		got := history.Total
 		got.Errors = 0 // it counts attempts
@@ -588,7 +588,7 @@ func TestBooksBalanceWithExpiriesAndCancels(t *testing.T) {
 		if got.Arrived = got.Succeeded + got.Failed + got.Expired + got.Cancelled + report.Owed; got != want {
 			t.Errorf("the status has %+v, want %+v", got, want)
 		}
-		flashes, err := new(pages.Histories).RunTimes(ctx, report, "flash", time.Hour)
+		flashes, err := new(console.Histories).RunTimes(ctx, report, "flash", time.Hour)
 		m.ok(err)
 		if flashes.Total.Run.Count > 0 {
 			t.Errorf("expired deliveries have the run times %+v", flashes.Total.Run)

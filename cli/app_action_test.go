@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
@@ -45,7 +45,7 @@ $ bridge retry --now --receiver crm
 retried: 2
 $ bridge retry --error exited --since 1h
 retried: 0
-` + selection.BeyondError + `
+` + console.BeyondError + `
 `)
 		b.succeeds("relay", "--once")
 		b.session(`$ bridge retry --event 1 --error exited

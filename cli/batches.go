@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
@@ -162,8 +161,8 @@ func (a *app) noteNestedFailures(cmd *cobra.Command, st store.Store, filter stor
 	if filter.Batch == 0 || cmp.Or(filter.Status, waybill.Failed) != waybill.Failed {
 		return nil
 	}
-	failing, err := batches.TableOf(st).FailingWithin(cmd.Context(), filter.Batch)
-	if slices.ContainsFunc(failing, func(b batches.Failing) bool { return b.ID != filter.Batch }) {
+	failing, err := console.HasNestedFailures(cmd.Context(), st, filter.Batch)
+	if failing {
 		fmt.Fprintf(cmd.ErrOrStderr(), "nested batches have failed deliveries, which --batch %d leaves out: see `%s`\n",
 			filter.Batch, a.named(command.ShowBatch(filter.Batch)))
 	}

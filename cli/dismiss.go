@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 )
 
 func (a *app) dismissCommand() *cobra.Command {
@@ -34,14 +34,14 @@ To deliver the events, use the command that the status prints. To dismiss failed
 			if asked.Kind = args[0]; asked.Kind != "unmatched" && (asked.EventName != "" || asked.Always) {
 				return usagef("--event-name and --always are only for unmatched: remove them")
 			}
-			return a.withChange(cmd, nil, asked, func(change *selection.Change) error {
+			return a.withChange(cmd, nil, asked, func(change *console.Change) error {
 				c.question = func(events string) string {
 					if asked.Kind == "came_back" {
 						return "the gaps of " + events + " receivers will not be reported any more"
 					}
 					return events + " events" + ofReceiver(asked.Receiver) + " will not be reported any more"
 				}
-				c.change = applying(change, new(selection.Result))
+				c.change = applying(change, new(console.Result))
 				_, err := c.run(cmd)
 				return err
 			})

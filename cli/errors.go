@@ -13,9 +13,8 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
-	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -64,12 +63,12 @@ the tasks or messages that had the error.`,
 		if err != nil {
 			return err
 		}
-		key, err := pages.ReceiverKey(cmd.Context(), st, receiver)
+		key, err := console.ReceiverKey(cmd.Context(), st, receiver)
 		if err != nil {
 			return err
 		}
 		if batch == 0 {
-			note, earlier, err := selection.BeyondErrors(cmd.Context(), st, key, since)
+			note, earlier, err := console.BeyondErrors(cmd.Context(), st, key, since)
 			if err != nil {
 				return err
 			} else if note != "" {

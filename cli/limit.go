@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -108,7 +108,7 @@ func (a *app) printLimits(cmd *cobra.Command, st store.Store, receiver string) e
 	if err != nil {
 		return err
 	}
-	shared, err := read.SharedRates(cmd.Context(), st, receiver)
+	shared, err := console.SharedRates(cmd.Context(), st, receiver)
 	if err != nil {
 		return err
 	}

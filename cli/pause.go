@@ -14,9 +14,8 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
-	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -84,10 +83,10 @@ func (a *app) withSubject(cmd *cobra.Command, args []string, s *pauseSubject, f 
 	return a.withStore(cmd, func(st store.Store) (err error) {
 		switch {
 		case s.target != "": // only receivers have keys
-			s.receiver, err = pages.ReceiverKey(cmd.Context(), st, cmp.Or(s.receiver, name))
+			s.receiver, err = console.ReceiverKey(cmd.Context(), st, cmp.Or(s.receiver, name))
 		case s.receiver != "":
 			s.lane = name
-			s.receiver, err = pages.ReceiverKey(cmd.Context(), st, s.receiver)
+			s.receiver, err = console.ReceiverKey(cmd.Context(), st, s.receiver)
 		default:
 			err = s.setName(cmd, st, name)
 		}
@@ -101,7 +100,7 @@ func (a *app) withSubject(cmd *cobra.Command, args []string, s *pauseSubject, f 
 // setName reads a name without a flag. It warns if an Asynq queue has the name too, and is not meant.
 func (s *pauseSubject) setName(cmd *cobra.Command, st store.Store, name string) (err error) {
 	ctx, queue := cmd.Context(), stored.AsynqOutbox(name)
-	s.lane, s.receiver, err = pages.LaneOrReceiver(ctx, st, name)
+	s.lane, s.receiver, err = console.LaneOrReceiver(ctx, st, name)
 	if err != nil {
 		return err
 	}
@@ -114,7 +113,7 @@ func (s *pauseSubject) setName(cmd *cobra.Command, st store.Store, name string) 
 			s.lane, s.receiver = name, ""
 		}
 	}
-	found, err := pages.ReceiverKey(ctx, st, stored.ShownName(queue))
+	found, err := console.ReceiverKey(ctx, st, stored.ShownName(queue))
 	if found == queue && s.receiver != queue {
 		s.warnings = []string{"this does not affect queue " + name + ": for that, write --queue " + escape.Shell(name)}
 	}
@@ -142,9 +141,9 @@ func (s pauseSubject) pause(
 	return did.Effect, err
 }
 
-func (s pauseSubject) apply(ctx context.Context, st store.Store, asked command.Action, how ops.Action) (selection.Result, error) {
+func (s pauseSubject) apply(ctx context.Context, st store.Store, asked command.Action, how ops.Action) (console.Result, error) {
 	asked.Lane, asked.Receiver, asked.Target = s.lane, s.receiver, s.target
-	return selection.Apply(ctx, st, asked, how)
+	return console.Apply(ctx, st, asked, how)
 }
 
 // stillRunning has a warning for each paused receiver with runs, because a pause does not end them.

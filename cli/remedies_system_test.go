@@ -10,8 +10,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/pages"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/browser"
 	"github.com/waybill-go/waybill/internal/test/incidents"
 	"github.com/waybill-go/waybill/ops"
@@ -43,7 +42,7 @@ func TestARemedyIsTheSameAsAButtonACommandAndInGo(t *testing.T) {
 		},
 		"Go": func(v *visit, button command.Button) {
 			for _, step := range slices.Concat(button.Steps, button.Steps) {
-				if _, err := selection.Apply(v.Context(), v.shop.Operator, step, ops.Action{By: "ann", Reason: "again"}); err != nil {
+				if _, err := console.Apply(v.Context(), v.shop.Operator, step, ops.Action{By: "ann", Reason: "again"}); err != nil {
 					v.Fatal(err)
 				}
 			}
@@ -88,7 +87,7 @@ func actionsOf(t *testing.T, shop *incidents.Shop) (actions []command.Button) {
 	}
 	kind := shop.Problem().Kind
 	own := report.Problems[slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == kind })]
-	actions = slices.DeleteFunc(slices.Clone(pages.Of(report).Buttons(own)), func(b command.Button) bool { return b.Steps == nil })
+	actions = slices.DeleteFunc(slices.Clone(console.Of(report).Buttons(own)), func(b command.Button) bool { return b.Steps == nil })
 	fix := withoutNamespace(own.Fix)
 	if isAction(fix) && !slices.ContainsFunc(actions, func(b command.Button) bool { return b.Steps.String() == fix }) {
 		t.Errorf("no button does %s", fix)

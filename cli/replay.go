@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -50,7 +50,7 @@ if it only runs the latest event. Then run this command from the program that de
 			case asked.Reopen && asked.Events == nil && asked.EventName == "" && asked.Since.IsZero():
 				return usagef("--reopen would send every recorded event again: name events, or use --event-name or --since")
 			}
-			return a.withChange(cmd, nil, asked, func(c *selection.Change) error { return replay(cmd, &r, c) })
+			return a.withChange(cmd, nil, asked, func(c *console.Change) error { return replay(cmd, &r, c) })
 		},
 	}
 	flags := cmd.Flags()
@@ -69,8 +69,8 @@ if it only runs the latest event. Then run this command from the program that de
 	return cmd
 }
 
-func replay(cmd *cobra.Command, r *action, asked *selection.Change) error {
-	var did selection.Result
+func replay(cmd *cobra.Command, r *action, asked *console.Change) error {
+	var did console.Result
 	r.done, r.change = "replayed", applying(asked, &did)
 	r.question = func(string) string {
 		text := words.Grouped(did.Count-did.Reopened) + " missed deliveries"

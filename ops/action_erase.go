@@ -10,7 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/feature/erasure"
-	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
@@ -94,7 +94,7 @@ func (r EraseRequest) find(ctx context.Context, st store.Store, set *Set) (Erase
 			return Erased{}, input.NotFoundf("event %d doesn't exist, or is in the log of actions: leave it out", id)
 		}
 	}
-	if err := inTheWay(st, survey, matches); err != nil {
+	if err := inTheWay(ctx, st, survey, matches); err != nil {
 		return Erased{}, err
 	}
 	if set.filled() && !containsAll(matches.Events, survey.Left) {
@@ -134,7 +134,7 @@ func eraseChunk(ctx context.Context, st store.Store, ids []int64, action Action)
 	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
 		survey, err := erasure.Lock(ctx, in.Tables(), ids)
 		if err == nil {
-			err = inTheWay(st, survey, erasure.Matches{})
+			err = inTheWay(ctx, st, survey, erasure.Matches{})
 		}
 		switch erased = survey.Left; {
 		case err != nil || len(erased) == 0:
@@ -156,12 +156,12 @@ func containsAll(all, some []int64) bool {
 }
 
 // inTheWay returns an error with each kind of unfinished work and its remedy, or nil if there is none.
-func inTheWay(st store.Store, survey erasure.Survey, matches erasure.Matches) error {
+func inTheWay(ctx context.Context, st store.Store, survey erasure.Survey, matches erasure.Matches) error {
 	var reasons []error
 	add := func(ids []int64, one, many, remedy, separator string) {
 		if len(ids) > 0 {
 			list := strings.ReplaceAll(strings.Trim(fmt.Sprint(ids[:min(len(ids), 100)]), "[]"), " ", separator)
-			reasons = append(reasons, input.Errorf("%s%s", words.Count(len(ids), one, many), command.In(st.Info().Namespace, fmt.Sprintf(remedy, list))))
+			reasons = append(reasons, input.Errorf("%s%s", words.Count(len(ids), one, many), read.Advise(ctx, st, fmt.Sprintf(remedy, list))))
 		}
 	}
 	add(survey.Unfinished, "event is", "events are", " unfinished or waiting for a receiver: wait, or run `bridge cancel --event %s`", ",")

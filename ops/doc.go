@@ -17,7 +17,7 @@
 // # Source
 //
 // The files action*.go change something, and record who did it. attempt.go retries one delivery and waits for the
-// result. The other files only read, and a query is in the file of its result's type. Package internal/status/selection
+// result. The other files only read, and a query is in the file of its result's type. Package internal/status/console
 // turns an operator's selection into the arguments of these functions.
 //
 // Longer calculations and shared reads are in these packages, where imports point only downwards:

@@ -12,7 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -83,7 +83,7 @@ func TestLimitsAreRefusedOnlyIfNegative(t *testing.T) {
 					t.Errorf("%s with the limit %d: %T %v", name, limit, err, err)
 				}
 			}
-			for _, function := range []any{ops.FindOwed, ops.Oldest, pages.CountByStatus} { // they ignore it
+			for _, function := range []any{ops.FindOwed, ops.Oldest, console.CountByStatus} { // they ignore it
 				if err := errorOf(t, st, function, filter); err != nil {
 					t.Errorf("%T with the limit %d: %v", function, limit, err)
 				}
@@ -130,11 +130,11 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 				{ops.FindEvents, store.Search{Path: []string{"id"}, Value: text}, false},
 				{ops.FindEvents, store.Search{Headers: text}, false},
 				{ops.FindTask, text},
-				{pages.FindNames, text},
+				{console.FindNames, text},
 				{ops.FailedWith, text, "refused"},
 				{ops.FailedWith, "crm", text},
 				{ops.Limits, text},
-				{pages.LaneOrReceiver, text},
+				{console.LaneOrReceiver, text},
 				{ops.DueTimes, text, 1},
 				{ops.Backoffs, text, text},
 				{ops.Paused, text},
@@ -153,7 +153,7 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 			}
 			for _, filter := range []store.Filter{{Receiver: text}, {Target: text}, {Event: text}, {Error: text}, {TaskType: text}} {
 				calls = append(calls, []any{ops.Retry, filter, action}, []any{ops.Cancel, filter, action},
-					[]any{ops.List, filter}, []any{ops.FindOwed, filter}, []any{ops.Oldest, filter}, []any{pages.CountByStatus, filter})
+					[]any{ops.List, filter}, []any{ops.FindOwed, filter}, []any{ops.Oldest, filter}, []any{console.CountByStatus, filter})
 			}
 			for _, call := range calls {
 				err := errorOf(t, st, call[0], call[1:]...)

@@ -6,20 +6,20 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/store"
 )
 
-func (b *storeBundle) countByStatus(filter store.Filter) map[waybill.Status]pages.StatusCount {
+func (b *storeBundle) countByStatus(filter store.Filter) map[waybill.Status]console.StatusCount {
 	b.Helper()
-	counts, err := pages.CountByStatus(b.Context(), b, filter)
+	counts, err := console.CountByStatus(b.Context(), b, filter)
 	b.must(err)
 	return counts
 }
 
 func TestCountsAreExactOrALowerBound(t *testing.T) {
-	exactly := func(n int) pages.StatusCount { return pages.StatusCount{Deliveries: n, Exact: true} }
-	atLeast := func(n int) pages.StatusCount { return pages.StatusCount{Deliveries: n} }
+	exactly := func(n int) console.StatusCount { return console.StatusCount{Deliveries: n, Exact: true} }
+	atLeast := func(n int) console.StatusCount { return console.StatusCount{Deliveries: n} }
 	succeeded := store.Ack{Status: waybill.Succeeded}
 	onEachStore(t, func(b *storeBundle) {
 		b.fire(3)
@@ -27,7 +27,7 @@ func TestCountsAreExactOrALowerBound(t *testing.T) {
 		b.fire(2)
 		b.end("crm", succeeded)
 		b.fire(1)
-		equal(b, "a small outbox", b.countByStatus(store.Filter{}), map[waybill.Status]pages.StatusCount{
+		equal(b, "a small outbox", b.countByStatus(store.Filter{}), map[waybill.Status]console.StatusCount{
 			"": exactly(6), waybill.Failed: exactly(3), waybill.Pending: exactly(1), waybill.Succeeded: exactly(2),
 			waybill.Queued: exactly(0), waybill.Running: exactly(0), waybill.Cancelled: exactly(0),
 		})

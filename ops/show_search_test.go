@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -16,15 +16,15 @@ func TestFindNamesOfTasks(t *testing.T) {
 		b.enqueue(1, plain, "email:send:later", "email:send:later", false)
 		b.enqueue(3, keyed, "email:send", "acme", false)
 		b.enqueue(1, keyed, `say "hi"`, "crm", false)
-		for word, want := range map[string][]pages.Name{
-			"email:send": {{Kind: pages.KindTaskType, Value: "email:send"}},
-			"LATER":      {{Kind: pages.KindTaskType, Value: "email:send:later"}},
-			"bulk":       {{Kind: pages.KindReceiver, Value: plain}},
-			"queue bulk": {{Kind: pages.KindReceiver, Value: plain}},
-			"crm":        {{Kind: pages.KindKey, Value: "crm"}, {Kind: pages.KindReceiver, Value: "crm"}},
+		for word, want := range map[string][]console.Name{
+			"email:send": {{Kind: console.KindTaskType, Value: "email:send"}},
+			"LATER":      {{Kind: console.KindTaskType, Value: "email:send:later"}},
+			"bulk":       {{Kind: console.KindReceiver, Value: plain}},
+			"queue bulk": {{Kind: console.KindReceiver, Value: plain}},
+			"crm":        {{Kind: console.KindKey, Value: "crm"}, {Kind: console.KindReceiver, Value: "crm"}},
 			"asynq":      nil,
 		} {
-			got, err := pages.FindNames(b.Context(), b, word)
+			got, err := console.FindNames(b.Context(), b, word)
 			b.must(err)
 			equal(b, word, got, want)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -329,12 +329,12 @@ func TestLastHour(t *testing.T) {
 		})
 		report := b.status()
 		crm := slices.IndexFunc(report.Receivers, func(r *ops.Receiver) bool { return r.Key == "crm" })
-		var got []pages.Minute
-		for _, minute := range pages.Of(report).LastHour(report.Receivers[crm])[53:] {
+		var got []console.Minute
+		for _, minute := range console.Of(report).LastHour(report.Receivers[crm])[53:] {
 			minute.At = time.Time{}
 			got = append(got, minute)
 		}
-		want := []pages.Minute{{In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5}, {In: 5, Owed: 5}, {In: 5, Failed: 15, Errors: 15, Owed: 10}, {Unknown: true}}
+		want := []console.Minute{{In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5, Done: 5}, {In: 5}, {In: 5, Owed: 5}, {In: 5, Failed: 15, Errors: 15, Owed: 10}, {Unknown: true}}
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("the last 7 minutes (-want +got):\n%s", diff)
 		}

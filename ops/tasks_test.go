@@ -10,7 +10,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/advice"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
@@ -105,7 +105,7 @@ func TestReceiverKeyPrefersAReceiverToAQueue(t *testing.T) {
 		for typed, want := range map[string]string{
 			"bulk": bulk, "queue bulk": bulk, bulk: bulk, "crm": "crm", "queue crm": crm, "bluk": "bluk", "": "",
 		} {
-			got, err := pages.ReceiverKey(b.Context(), b, typed)
+			got, err := console.ReceiverKey(b.Context(), b, typed)
 			b.must(err)
 			equal(b, typed, got, want)
 		}
@@ -191,7 +191,7 @@ func TestRunsOfTaskTypesInAQueueWithKeys(t *testing.T) {
 		report, err := ops.Status(b.Context(), b, nil)
 		b.must(err)
 		figures := func(st store.Store) (all []string) {
-			details, err := pages.Of(report).Details(b.Context(), st, key)
+			details, err := console.Of(report).Details(b.Context(), st, key)
 			b.must(err)
 			for _, r := range details.TaskRuns.Types {
 				all = append(all, fmt.Sprintf("%s %.2g/min %d/%d/%d %.0fs", r.Type, r.DonePerMinute, r.Succeeded, r.Errors, r.Failed, r.Run.P99))

@@ -26,7 +26,7 @@ paths:
     get:
       summary: Find deliveries, newest first
       description: An id in q, or event:ID, leads to that delivery or event with the status 303.
-        Here and in actions, q also takes dedupe_key:KEY, correlation_id:ID and message_id:ID.
+        Here and in actions, q also takes schedule:NAME, dedupe_key:KEY, correlation_id:ID and message_id:ID.
         If no event matches, the status is 404,
         or 400 if a matching incoming row is not fired yet. batch:ID selects the deliveries of a batch. Only a retry
         includes the failures of its nested batches.
@@ -47,7 +47,10 @@ paths:
     parameters: [{$ref: "#/components/parameters/id"}]
     post:
       summary: Send one delivery again, and wait up to 30 seconds for the answer
-      parameters: [{$ref: "#/components/parameters/reason"}, {$ref: "#/components/parameters/early"}]
+      parameters:
+        - {$ref: "#/components/parameters/reason"}
+        - {$ref: "#/components/parameters/early"}
+        - {name: seen, in: query, description: "if an attempt has ended after this time, return that one instead", schema: {type: string}}
       responses: {"200": {description: The attempt, content: {application/json: {schema: {$ref: "#/components/schemas/store.Attempt"}}}}}
   /api/event/{id}:
     parameters: [{$ref: "#/components/parameters/id"}]

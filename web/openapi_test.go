@@ -178,7 +178,7 @@ type schemas struct {
 
 // schemaName returns the name of a type's schema. Generated clients use these names, so they stay when a type is renamed.
 var schemaName = strings.NewReplacer(
-	"planner.", "advice.", "pages.", "ops.", "web.helpButton", "web.Button",
+	"planner.", "advice.", "console.", "ops.", "web.helpButton", "web.Button",
 	"web.overviewPage", "web.Overview", "web.deliveriesPage", "web.Deliveries", "web.lanePage", "web.Lane",
 	"web.deliveryData", "web.Delivery", "web.errorsData", "web.Errors", "web.planData", "web.Plan",
 	"web.burstData", "web.Burst", "web.changeData", "web.Change",
@@ -311,7 +311,7 @@ func (s schemas) compare(t *testing.T) {
 func readComments(t *testing.T) map[string]string {
 	t.Helper()
 	comments := map[string]string{}
-	for name, folder := range map[string]string{"web": ".", "ops": "../ops", "store": "../store", "backend": "../backend", "sizing": "../sizing", "planner": "../internal/planner", "pages": "../internal/status/pages"} {
+	for name, folder := range map[string]string{"web": ".", "ops": "../ops", "store": "../store", "backend": "../backend", "sizing": "../sizing", "planner": "../internal/planner", "console": "../internal/status/console"} {
 		files, err := os.ReadDir(folder)
 		if err != nil {
 			t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/ops"
@@ -24,15 +24,15 @@ var actionsSection = section{
 
 // actionList says who did what, and why.
 type actionList struct {
-	At      time.Time      `json:"at"`
-	Only    string         `json:"action,omitempty"` // if the list only has those of one kind
-	Actions []pages.Action `json:"actions"`
-	Next    int64          `json:"next,omitempty"` // before= of the next page, which can have more even if this one is empty
+	At      time.Time        `json:"at"`
+	Only    string           `json:"action,omitempty"` // if the list only has those of one kind
+	Actions []console.Action `json:"actions"`
+	Next    int64            `json:"next,omitempty"` // before= of the next page, which can have more even if this one is empty
 }
 
 func actions(r *request) (_ any, err error) {
 	list := &actionList{Only: r.FormValue("action")}
-	if list.Actions, list.Next, err = pages.Actions(r.Context(), r.unconcealed, list.Only, beforeParam.of(r)); err != nil {
+	if list.Actions, list.Next, err = console.Actions(r.Context(), r.unconcealed, list.Only, beforeParam.of(r)); err != nil {
 		return nil, err
 	}
 	for _, action := range list.Actions {
@@ -45,7 +45,7 @@ func actions(r *request) (_ any, err error) {
 }
 
 // Selection writes the filter and the options of an action, as in "receiver: crm, status: failed".
-func (*actionList) Selection(a pages.Action) string {
+func (*actionList) Selection(a console.Action) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(a.Filter)) {
 		value := string(a.Filter[name])
@@ -68,7 +68,7 @@ func (*actionList) Selection(a pages.Action) string {
 // orLog is for a search such as action=retry by a user who may see payloads. It leads to the log if that has such actions,
 // unless the program's own events have that field too. The page of those then points to the log.
 func orLog(r *request, page *deliveriesPage, action string, log any) (any, error) {
-	records, _, err := pages.Actions(r.Context(), r.unconcealed, action, 0)
+	records, _, err := console.Actions(r.Context(), r.unconcealed, action, 0)
 	if len(records) == 0 {
 		return page, err
 	}

@@ -14,11 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/figures"
-	"github.com/waybill-go/waybill/internal/status/pages"
-	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/status/selection"
-	"github.com/waybill-go/waybill/internal/storage/port"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -70,7 +66,7 @@ type tab struct {
 
 // choice is the search for one meaning of a plain word.
 type choice struct {
-	pages.Name
+	console.Name
 	Query string
 }
 
@@ -85,7 +81,7 @@ func (r *request) list(search string) (any, error) {
 	}
 	q, err := r.query(search, now)
 	if err == nil {
-		q.found, err = selection.ByOwnIDs(r.Context(), r.Store, q.Own, &q.Filter)
+		q.found, err = console.ByOwnIDs(r.Context(), r.Store, q.Own, &q.Filter)
 	}
 	if err != nil {
 		return nil, err
@@ -113,20 +109,20 @@ func (r *request) list(search string) (any, error) {
 	if q.Error != "" && !r.User.Payloads {
 		page.Note = "searched only the parts of errors that you may see, and not a receiver's own words"
 	} else if err == nil && page.Next == 0 && page.Note == "" {
-		page.Note, err = selection.BeyondList(r.Context(), r.Config.Store, filter)
+		page.Note, err = console.BeyondList(r.Context(), r.Config.Store, filter)
 		if q.Error != "" && len(page.Rows()) == 0 {
-			page.Note = strings.TrimSuffix(selection.BeyondError+"; "+page.Note, "; ")
+			page.Note = strings.TrimSuffix(console.BeyondError+"; "+page.Note, "; ")
 		}
 	}
 	byName := store.Filter{Event: q.Event, Since: q.Since, Until: q.Until}
 	if err == nil && len(page.Rows()) == 0 && filter.Before == 0 && q.Event != "" && reflect.DeepEqual(q.Filter, byName) {
-		page.Events, err = pages.EventsNamed(r.Context(), r.Store, byName, shownEvents) // nobody may have received them
+		page.Events, err = console.EventsNamed(r.Context(), r.Store, byName, shownEvents) // nobody may have received them
 		if len(page.Events) == shownEvents {
 			page.Note = fmt.Sprintf("these are only %d of the events: to see others, add since: or until:", shownEvents)
 		}
 	}
 	if err == nil && r.User.Payloads && (payloadParam.of(r) || !r.api) { // as for one delivery, scripts must ask
-		err = figures.TableOf(r.Store).AddPayloadStarts(r.Context(), page.Rows())
+		err = console.AddPayloadStarts(r.Context(), r.Store, page.Rows())
 	}
 	if err == nil && !r.api {
 		if len(page.Rows()) == 0 && len(q.named) == 1 && q.found.Events != nil && q.found.Incoming == nil {
@@ -164,11 +160,11 @@ func (r *request) findValue(q query, page *deliveriesPage) (any, error) {
 		return found, err
 	}
 	q.plain = strings.Join(q.search.Path, ".") + "=" + q.search.Value
-	var names []pages.Name
+	var names []console.Name
 	if keyed, err := r.Config.Store.Deliveries(r.Context(), store.Filter{Target: q.plain, Limit: 1}); err != nil {
 		return nil, err
 	} else if len(keyed) > 0 {
-		names = append(names, pages.Name{Kind: pages.KindKey, Value: q.plain})
+		names = append(names, console.Name{Kind: console.KindKey, Value: q.plain})
 	}
 	if len(page.Events) == 0 {
 		own, err := r.ownMeanings(q, new(deliveriesPage))
@@ -196,7 +192,7 @@ func (r *request) findInPayloads(search store.Search, page *deliveriesPage) (_ a
 		page.Events = page.Events[:shownEvents]
 		page.Note = fmt.Sprintf("these are only the newest %d matches: to see older ones, search for a rarer value", shownEvents)
 	} else if err == nil {
-		page.Note, err = selection.BeyondPayloads(r.Context(), r.Config.Store, search)
+		page.Note, err = console.BeyondPayloads(r.Context(), r.Config.Store, search)
 	}
 	if err == nil && mayMeanLog && !r.api {
 		return orLog(r, page, search.Value, log)
@@ -210,10 +206,10 @@ func (r *request) findID(id int64, page *deliveriesPage) (any, error) {
 	ctx, st, number := r.Context(), r.Config.Store, strconv.FormatInt(id, 10)
 	var deliveries []store.Delivery
 	var events []*waybill.Event
-	add := func(kind pages.NameKind, value, search string) {
-		page.Choices = append(page.Choices, choice{pages.Name{Kind: kind, Value: value}, search})
+	add := func(kind console.NameKind, value, search string) {
+		page.Choices = append(page.Choices, choice{console.Name{Kind: kind, Value: value}, search})
 	}
-	task, err := selection.TaskWithNumber(ctx, st, number)
+	task, err := console.TaskWithNumber(ctx, st, number)
 	if err == nil {
 		deliveries, err = st.Deliveries(ctx, store.Filter{IDs: []int64{id}})
 	}
@@ -227,7 +223,7 @@ func (r *request) findID(id int64, page *deliveriesPage) (any, error) {
 		add("delivery", fmt.Sprintf("%d to %s, of event %d", id, stored.ShownName(d.Receiver), d.EventID), "delivery:"+number)
 	}
 	if len(events) > 0 && (len(deliveries) == 0 || deliveries[0].EventID != id) { // the delivery's page leads to its own event
-		add(pages.KindEvent, fmt.Sprintf("%d (%s)", id, stored.ShownName(events[0].Name)), "event:"+number)
+		add(console.KindEvent, fmt.Sprintf("%d (%s)", id, stored.ShownName(events[0].Name)), "event:"+number)
 	}
 	if task != 0 && task != id {
 		add("Asynq task", number, fmt.Sprint("delivery:", task))
@@ -235,9 +231,9 @@ func (r *request) findID(id int64, page *deliveriesPage) (any, error) {
 	if ofKey, err := st.Deliveries(ctx, store.Filter{Target: number, Limit: 1}); err != nil {
 		return nil, err
 	} else if len(ofKey) > 0 {
-		add(pages.KindKey, number, "target:"+number)
+		add(console.KindKey, number, "target:"+number)
 	}
-	if _, err := selection.ByOwnIDs(ctx, st, port.OwnIDs{DedupeKey: number}, &store.Filter{}); err == nil {
+	if _, err := console.ByOwnIDs(ctx, st, console.OwnIDs{DedupeKey: number}, &store.Filter{}); err == nil {
 		add("dedupe key", number, "dedupe_key:"+number)
 	}
 	if len(page.Choices) == 0 {
@@ -247,24 +243,24 @@ func (r *request) findID(id int64, page *deliveriesPage) (any, error) {
 }
 
 // searchNameOf has the word of the search for each kind of name.
-var searchNameOf = map[pages.NameKind]string{
-	pages.KindStatus:   "status",
-	pages.KindReceiver: "receiver",
-	pages.KindEvent:    "event",
-	pages.KindTaskType: "type",
-	pages.KindKey:      "target",
-	"dedupe key":       "dedupe_key",
-	"correlation id":   "correlation_id",
-	"message id":       "message_id",
+var searchNameOf = map[console.NameKind]string{
+	console.KindStatus:   "status",
+	console.KindReceiver: "receiver",
+	console.KindEvent:    "event",
+	console.KindTaskType: "type",
+	console.KindKey:      "target",
+	"dedupe key":         "dedupe_key",
+	"correlation id":     "correlation_id",
+	"message id":         "message_id",
 }
 
 // findWord leads to the search that a plain word means, or lets the user choose. It never replaces a typed word.
 func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
-	names, err := pages.FindNames(r.Context(), r.Config.Store, q.plain)
+	names, err := console.FindNames(r.Context(), r.Config.Store, q.plain)
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(name pages.Name) bool { return q.has(searchNameOf[name.Kind]) })
+	names = slices.DeleteFunc(names, func(name console.Name) bool { return q.has(searchNameOf[name.Kind]) })
 	if len(names) == 0 && q.named == nil {
 		// FindTask can match any header, so the id is compared again: a search must not reveal other headers.
 		if id, err := ops.FindTask(r.Context(), r.unconcealed, q.plain); err == nil {
@@ -277,7 +273,9 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 		}
 	}
 	// A producer's own id is a better match than a part of a name.
-	isWhole := func(name pages.Name) bool { return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain) }
+	isWhole := func(name console.Name) bool {
+		return name.Value == q.plain || name.Value == stored.AsynqOutbox(q.plain)
+	}
 	if !slices.ContainsFunc(names, isWhole) && !q.HasOwnID() {
 		own, err := r.ownMeanings(q, page)
 		if err != nil {
@@ -288,7 +286,7 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 		}
 	}
 	if page.addChoices(q, names); len(names) == 0 && q.named == nil {
-		id, note, err := pages.FindIdempotencyKey(r.Context(), r.unconcealed, q.plain)
+		id, note, err := console.FindIdempotencyKey(r.Context(), r.unconcealed, q.plain)
 		if id != 0 || err != nil {
 			return redirect(fmt.Sprint("delivery/", id)), err
 		}
@@ -297,7 +295,7 @@ func (r *request) findWord(q query, page *deliveriesPage) (any, error) {
 	return r.choose(q.plain, page)
 }
 
-func (p *deliveriesPage) addChoices(q query, names []pages.Name) {
+func (p *deliveriesPage) addChoices(q query, names []console.Name) {
 	for _, name := range names {
 		p.Choices = append(p.Choices, choice{Name: name, Query: q.with(searchNameOf[name.Kind], name.Value)})
 	}
@@ -305,22 +303,22 @@ func (p *deliveriesPage) addChoices(q query, names []pages.Name) {
 
 // ownMeanings returns which of a producer's own ids a plain word is. Only a dedupe key has an index, so a single search
 // looks for them all, and the matches say which it has found.
-func (r *request) ownMeanings(q query, page *deliveriesPage) (names []pages.Name, err error) {
+func (r *request) ownMeanings(q query, page *deliveriesPage) (names []console.Name, err error) {
 	ctx, st, word := r.Context(), r.unconcealed, q.plain
-	add := func(kind pages.NameKind) { names = append(names, pages.Name{Kind: kind, Value: word}) }
-	keyed, err := selection.ByOwnIDs(ctx, st, port.OwnIDs{DedupeKey: word}, &store.Filter{})
+	add := func(kind console.NameKind) { names = append(names, console.Name{Kind: kind, Value: word}) }
+	keyed, err := console.ByOwnIDs(ctx, st, console.OwnIDs{DedupeKey: word}, &store.Filter{})
 	if statusOf(err) == http.StatusServiceUnavailable {
 		return nil, err
 	} else if keyed.Events != nil || keyed.Incoming != nil {
 		add("dedupe key")
 	}
-	either := port.OwnIDs{DedupeKey: word, CorrelationID: word, MessageID: word, Either: true}
-	found, err := selection.ByOwnIDs(ctx, st, either, &store.Filter{Since: q.Since})
+	either := console.OwnIDs{DedupeKey: word, CorrelationID: word, MessageID: word, Either: true}
+	found, err := console.ByOwnIDs(ctx, st, either, &store.Filter{Since: q.Since})
 	if page.Note = found.Note; statusOf(err) == http.StatusServiceUnavailable {
 		return nil, err
 	}
 	isCorrelation, isMessage := len(found.Incoming) > len(keyed.Incoming), false
-	for ids := range slices.Chunk(found.Events, read.PageSize) {
+	for ids := range slices.Chunk(found.Events, console.PageSize) {
 		events, err := st.Events(ctx, store.EventFilter{IDs: ids, NoPayload: true, Limit: -1})
 		if err != nil {
 			return nil, err
@@ -384,7 +382,7 @@ func (r *request) tabs(q query) (all []tab, err error) {
 	if !slices.Contains(words, current) {
 		words = append(words, current)
 	}
-	var counts map[string]pages.StatusCount
+	var counts map[string]console.StatusCount
 	if q.Error == "" || r.User.Payloads { // otherwise a count would reveal what the errors hide
 		if counts, err = countByWord(r.Context(), r.storeToSelect(q), q.Filter, words); err != nil {
 			return nil, err
@@ -400,29 +398,29 @@ func (r *request) tabs(q query) (all []tab, err error) {
 	return all, nil
 }
 
-func countText(count pages.StatusCount) string {
+func countText(count console.StatusCount) string {
 	if count.Exact {
 		return number(count.Deliveries)
 	}
 	return number(count.Deliveries) + "+"
 }
 
-// countedUpTo is where a count of a state stops, as pages.CountByStatus does for a status.
+// countedUpTo is where a count of a state stops, as console.CountByStatus does for a status.
 const countedUpTo = 10_000
 
-// countByWord is pages.CountByStatus for words that can also be states.
+// countByWord is console.CountByStatus for words that can also be states.
 func countByWord(
 	ctx context.Context, st store.Store, filter store.Filter, words []string,
-) (map[string]pages.StatusCount, error) {
+) (map[string]console.StatusCount, error) {
 	filter.Status, filter.State = "", ""
-	byStatus, err := pages.CountByStatus(ctx, st, filter)
-	counts := map[string]pages.StatusCount{}
+	byStatus, err := console.CountByStatus(ctx, st, filter)
+	counts := map[string]console.StatusCount{}
 	for _, word := range words {
 		count, isStatus := byStatus[waybill.Status(word)]
 		if !isStatus && err == nil {
 			filter.State = word
 			count.Deliveries, err = st.Matching(ctx, store.CountRequest{Filter: filter, UpTo: countedUpTo + 1})
-			count = pages.StatusCount{Deliveries: min(count.Deliveries, countedUpTo), Exact: count.Deliveries <= countedUpTo}
+			count = console.StatusCount{Deliveries: min(count.Deliveries, countedUpTo), Exact: count.Deliveries <= countedUpTo}
 		}
 		counts[word] = count
 	}

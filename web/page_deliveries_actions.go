@@ -11,9 +11,9 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
-	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -41,7 +41,7 @@ func selecting(verb command.Verb, own ...parameter) []parameter {
 
 // selection returns the change that a form asks for: of the deliveries that are marked, of those that failed for one
 // cause, or of all that match.
-func (r *request) selection(ctx context.Context) (c *selection.Change, q query, err error) {
+func (r *request) selection(ctx context.Context) (c *console.Change, q query, err error) {
 	now, err := r.Store.Now(ctx)
 	if err != nil {
 		return nil, q, err
@@ -62,12 +62,12 @@ func (r *request) selection(ctx context.Context) (c *selection.Change, q query, 
 	case q.State == "" && slices.ContainsFunc([]string{"first", "last", "example"}, r.Form.Has):
 		err = refuse("first, last and example need cause")
 	case r.Method == http.MethodPost && !dryRunParam.of(r) && setParam.of(r) == nil && !allParam.of(r) && !q.Lost && q.Undo == "" &&
-		(q.Status != "" || q.State != "") && selection.IsWide(q.Action):
+		(q.Status != "" || q.State != "") && console.IsWide(q.Action):
 		err = refuse("this selects every %s delivery: narrow the selection, add all=true, or pass the set of a dry run",
 			string(q.Status)+q.State)
 	}
 	if err == nil {
-		c, err = selection.Prepare(ctx, r.Config.Store, q.Action)
+		c, err = console.Prepare(ctx, r.Config.Store, q.Action)
 	}
 	if err != nil {
 		return nil, q, err
@@ -213,7 +213,7 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 		text += fmt.Sprintf("; %d running, which %s", did.Busy, tense(a, "go on", "would go on"))
 	}
 	if did.Busy > 0 {
-		text += "; " + read.Advise(ctx, r.Config.Store, phrase.StillRunning(q.Running))
+		text += "; " + console.Advise(ctx, r.Config.Store, phrase.StillRunning(q.Running))
 	}
 	if q.Own.DedupeKey != "" && did.Count > 0 {
 		text += "; " + phrase.KeyStaysInUse

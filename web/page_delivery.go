@@ -12,9 +12,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/status/figures"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
-	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/ops"
@@ -28,7 +27,7 @@ var (
 	}
 	attemptView = view{
 		method: http.MethodPost, path: "/delivery/{id}/attempt", name: "delivery", role: Operate, answer: attempt,
-		accepts: []parameter{reasonParam.orEmpty(), earlyParam.once()},
+		accepts: []parameter{reasonParam.orEmpty(), earlyParam.once(), seenParam.once()},
 	}
 	eventView = view{
 		path: "/event/{id}", name: "event", answer: sharingPages(event), accepts: []parameter{payloadParam.orEmpty()},
@@ -72,6 +71,17 @@ func delivery(r *request) (any, error) {
 	return d, nil
 }
 
+var seenParam = param("seen", parse.Time)
+
+// Seen returns when the last attempt on the page has ended. "Retry now" sends it along, so that a double click or a reload
+// gets the result of a later attempt instead of causing another.
+func (d *deliveryData) Seen() time.Time {
+	if len(d.History) == 0 {
+		return time.Unix(1, 0)
+	}
+	return d.History[len(d.History)-1].EndedAt
+}
+
 // moment is an attempt, or what an operator did.
 type moment struct {
 	At      time.Time
@@ -112,7 +122,7 @@ func event(r *request) (any, error) {
 		return nil, err
 	}
 	if len(details.Deliveries) == 0 {
-		page.Suppressed, err = figures.TableOf(r.Store).IsSuppressed(r.Context(), id)
+		page.Suppressed, err = console.IsSuppressed(r.Context(), r.Store, id)
 	}
 	return page, err
 }
@@ -140,9 +150,15 @@ func attempt(r *request) (any, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), changeTimeout)
 	defer cancel()
 	action := ops.Action{By: r.User.Name, Reason: cmp.Or(r.FormValue("reason"), "retry now"), Early: earlyParam.of(r), Handled: true}
-	ended, err := ops.Attempt(ctx, r.Store, id, waybill.Failed, attemptTimeout, action)
+	var ended store.Attempt
+	last, err := r.Store.History(ctx, store.HistoryFilter{Delivery: id, Limit: 1})
+	if seen := seenParam.of(r); len(last) > 0 && !seen.IsZero() && last[0].EndedAt.After(seen) {
+		ended = last[0]
+	} else if err == nil {
+		ended, err = ops.Attempt(ctx, r.Store, id, waybill.Failed, attemptTimeout, action)
+	}
 	done := notice{path: fmt.Sprint("delivery/", id), query: url.Values{}}
-	if _, waits := errors.AsType[read.StillWaiting](err); waits && !r.api {
+	if _, waits := errors.AsType[console.StillWaiting](err); waits && !r.api {
 		done.text = "the retry has been recorded, but no attempt has ended within " + phrase.Span(attemptTimeout)
 		return done, nil
 	}

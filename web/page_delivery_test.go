@@ -3,7 +3,9 @@ package web
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -92,4 +94,27 @@ func TestTimelineShowsAnAnswerThatOnlyDiffersInItsDigits(t *testing.T) {
 	if all := moments(d); !all[1].Same || all[2].Same {
 		t.Errorf("only the second attempt is like the one before it, but the timeline has %+v", all)
 	}
+}
+
+func TestADoubleClickOnRetryNowCausesOneAttempt(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		failed := b.incident()
+		page := fmt.Sprint("delivery/", failed.ID)
+		seen := regexp.MustCompile(`name="seen" value="([^"]+)"`).FindStringSubmatch(b.get("oscar", page).body)
+		for range 2 {
+			b.shows(b.post("oscar", page+"/attempt", "seen="+seen[1]), 303)
+		}
+		if history, err := b.store.History(b.t.Context(), store.HistoryFilter{Delivery: failed.ID}); len(history) != 3 || err != nil {
+			b.t.Errorf("there are %d attempts, want 2 and the retry: %v", len(history), err)
+		}
+	})
+}
+
+func TestReplayIsOnlyOfferedIfItCanWork(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		event := fmt.Sprint("event/", b.fire(1, order))
+		b.shows(b.get("oscar", event), 200, "Replay")
+		b.serve(withoutDeclarations{b.store}) // no worker has recorded its receivers either
+		b.lacks(b.get("oscar", event), "Replay")
+	})
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -54,7 +54,7 @@ func failures(r *request) (any, error) {
 	if err := r.checkLane(e.Receiver); err != nil {
 		return nil, err
 	}
-	if e.Note, e.Earlier, err = selection.BeyondErrors(r.Context(), r.Config.Store, e.Receiver, e.Since); err != nil {
+	if e.Note, e.Earlier, err = console.BeyondErrors(r.Context(), r.Config.Store, e.Receiver, e.Since); err != nil {
 		return nil, err
 	}
 	all, err := r.causes(e.Since, e.Until)

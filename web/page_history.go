@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -41,7 +41,7 @@ func (r *request) chartRange() (chartRange, error) {
 type chart struct {
 	Range string `json:"range"` // hour, day or week
 	// History is null if it cannot be read. Error then says why.
-	History *pages.History `json:"history"`
+	History *console.History `json:"history"`
 	chartState
 
 	Receiver string       `json:"-"`
@@ -79,7 +79,7 @@ func (c *chart) Ranges(id string) (all []rangeLink) {
 
 // Empty reports that there is nothing to draw.
 func (c *chart) Empty() bool {
-	return !slices.ContainsFunc(c.History.Periods, func(p pages.Period) bool { return p.Minutes > 0 })
+	return !slices.ContainsFunc(c.History.Periods, func(p console.Period) bool { return p.Minutes > 0 })
 }
 
 // timeline shows rates instead of counts, so that a period with missing minutes does not look like a drop. Each line has
@@ -131,7 +131,7 @@ func (c *chart) gaps() []plot.Area {
 
 // curve returns the paths of the small chart in the row of a receiver, for a box of 100 by 100. It leaves out the current
 // minute.
-func curve(hour []pages.Minute) (all []struct{ Name, Path string }) {
+func curve(hour []console.Minute) (all []struct{ Name, Path string }) {
 	succeeded, arrived := series{Line: plot.Line{Name: "succeeded"}}, series{Line: plot.Line{Name: "arrived"}}
 	for _, minute := range hour[:len(hour)-1] {
 		succeeded.add(float64(minute.Done))

@@ -15,13 +15,13 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/planner/plot"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
 )
 
-func (b *testBundle) history(path string) *pages.History {
+func (b *testBundle) history(path string) *console.History {
 	b.t.Helper()
 	var page struct{ Chart chart }
 	got := b.get("rita", "api/"+path)
@@ -64,12 +64,12 @@ func TestChartHasWhatReceiversSaw(t *testing.T) {
 		b.fire(2, order)
 		time.Sleep(2 * time.Minute)
 
-		saw := pages.Traffic{Succeeded: succeeded.Load(), Failed: failed.Load(), Errors: failed.Load(), Cancelled: 7}
+		saw := console.Traffic{Succeeded: succeeded.Load(), Failed: failed.Load(), Errors: failed.Load(), Cancelled: 7}
 		saw.Arrived = saw.Succeeded + saw.Failed + saw.Cancelled
 		if saw.Succeeded != 5 || saw.Failed != 3 {
 			t.Fatalf("the receiver saw %+v, want 5 successes and 3 failures", saw)
 		}
-		for name, want := range map[string]pages.Traffic{"slow": saw, "mail.receipt": {Arrived: 12, Succeeded: 12}} {
+		for name, want := range map[string]console.Traffic{"slow": saw, "mail.receipt": {Arrived: 12, Succeeded: 12}} {
 			for _, shown := range chartRanges {
 				if got := b.history("receiver?name=" + name + "&range=" + shown.Name).Total; got != want {
 					t.Errorf("the %s of %s has %+v, want %+v", shown.Name, name, got, want)
@@ -102,7 +102,7 @@ func TestChartCountsReplacedDeliveriesAsCancelled(t *testing.T) {
 		time.Sleep(3*time.Minute + 10*time.Second)
 		for name, want := range map[string]int64{"all": 4, "latest": 1} {
 			got := b.history("receiver?name=" + name).Total
-			if saw := runs[name].Load(); saw != want || got != (pages.Traffic{Arrived: 4, Succeeded: saw, Cancelled: 4 - saw}) {
+			if saw := runs[name].Load(); saw != want || got != (console.Traffic{Arrived: 4, Succeeded: saw, Cancelled: 4 - saw}) {
 				t.Errorf("%s has run %d times, want %d; its chart has %+v", name, saw, want, got)
 			}
 		}
@@ -111,10 +111,10 @@ func TestChartCountsReplacedDeliveriesAsCancelled(t *testing.T) {
 
 func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	t.Parallel()
-	steady := func(minutes int) pages.Period {
-		return pages.Period{Traffic: pages.Traffic{Succeeded: int64(4 * minutes)}, Minutes: minutes, Counted: minutes}
+	steady := func(minutes int) console.Period {
+		return console.Period{Traffic: console.Traffic{Succeeded: int64(4 * minutes)}, Minutes: minutes, Counted: minutes}
 	}
-	c := chart{History: &pages.History{Step: 900, Periods: []pages.Period{steady(15), steady(15), {}, steady(15), steady(2)}}}
+	c := chart{History: &console.History{Step: 900, Periods: []console.Period{steady(15), steady(15), {}, steady(15), steady(2)}}}
 	rates := c.timeline(chartRanges[1]).Panels[0]
 	if got, want := fmt.Sprint(rates.Lines[1].Points), "[{0 4} {1 4} {2 NaN} {3 4} {4 4}]"; got != want {
 		t.Errorf("the line of the successes is %s, want %s", got, want)
@@ -122,7 +122,7 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	if got := fmt.Sprint(rates.Areas[0].Lower); got != "[{1 0} {1 +Inf} {3 +Inf} {3 0}]" {
 		t.Errorf("the gaps are %s, want one in the middle", got)
 	}
-	row := curve([]pages.Minute{{Done: 4}, {Unknown: true}, {Done: 4}, {Done: 1}})
+	row := curve([]console.Minute{{Done: 4}, {Unknown: true}, {Done: 4}, {Done: 1}})
 	if got, want := row[0].Path, "M0.00,0.0L0.00,0.0M100.00,0.0L100.00,0.0"; got != want {
 		t.Errorf("the line in the row of a receiver is %s, want %s", got, want)
 	}
@@ -130,9 +130,9 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 
 func TestASpikeDoesNotFlattenTheChart(t *testing.T) {
 	t.Parallel()
-	c := chart{History: &pages.History{Periods: make([]pages.Period, 60)}}
+	c := chart{History: &console.History{Periods: make([]console.Period, 60)}}
 	for i := range c.History.Periods {
-		c.History.Periods[i] = pages.Period{Traffic: pages.Traffic{Arrived: 100, Succeeded: 100}, Minutes: 1, Counted: 1}
+		c.History.Periods[i] = console.Period{Traffic: console.Traffic{Arrived: 100, Succeeded: 100}, Minutes: 1, Counted: 1}
 	}
 	for arrived, want := range map[int64]string{250: "top 300, peaks []", 5000: "top 150, peaks [{59 Arrived: 5,000/min " + plot.Blue + "}]"} {
 		c.History.Periods[59].Arrived = arrived

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/ops"
 )
 
 // timesChart shows how long a receiver's deliveries ran and waited. receiver.html shows it.
 type timesChart struct {
 	// History is null if it can't be read. Error then says why.
-	History *pages.RunTimes `json:"history"`
+	History *console.RunTimes `json:"history"`
 	chartState
 	drawing `json:"-"`
 }
@@ -27,7 +27,7 @@ func (r *request) readTimesChart(report *ops.Report, receiver string, shown char
 
 func (c *timesChart) draw(shown chartRange) {
 	var starts []time.Time
-	var runs, waits []pages.Spread
+	var runs, waits []console.Spread
 	for _, period := range c.History.Periods {
 		starts, runs, waits = append(starts, period.At), append(runs, period.Run), append(waits, period.Wait)
 	}
@@ -37,8 +37,8 @@ func (c *timesChart) draw(shown chartRange) {
 	c.drawing = t.drawing()
 }
 
-func (t *timeline) addTimes(what string, spreads []pages.Spread, total pages.Spread) {
-	of := func(line plot.Line, value func(pages.Spread) float64) series {
+func (t *timeline) addTimes(what string, spreads []console.Spread, total console.Spread) {
+	of := func(line plot.Line, value func(console.Spread) float64) series {
 		s := series{Line: line, total: preciseSpan(value(total)), text: preciseSpan, unknown: "no runs"}
 		if total.Count == 0 {
 			s.total = ""
@@ -52,8 +52,8 @@ func (t *timeline) addTimes(what string, spreads []pages.Spread, total pages.Spr
 		}
 		return s
 	}
-	median := of(plot.Line{Name: "Median " + what, Color: plot.Blue}, func(s pages.Spread) float64 { return s.Median })
-	p99 := of(plot.Line{Name: "p99 " + what, Color: plot.Amber, Dashes: plot.Dashed}, func(s pages.Spread) float64 { return s.P99 })
+	median := of(plot.Line{Name: "Median " + what, Color: plot.Blue}, func(s console.Spread) float64 { return s.Median })
+	p99 := of(plot.Line{Name: "p99 " + what, Color: plot.Amber, Dashes: plot.Dashed}, func(s console.Spread) float64 { return s.P99 })
 	name, length := unitFor(ceiling(median, p99))
 	t.addPanel(plot.Panel{Label: title(what) + ", in " + name, Height: 114}, length.Seconds(), median, p99)
 }

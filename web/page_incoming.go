@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -49,7 +49,7 @@ func incomingRows(r *request) (_ any, err error) {
 		return nil, err
 	}
 	if !r.api {
-		if list.AllCount, list.FailedCount, err = pages.CountIncoming(r.Context(), r.Config.Store); err != nil {
+		if list.AllCount, list.FailedCount, err = console.CountIncoming(r.Context(), r.Config.Store); err != nil {
 			return nil, err
 		}
 	}

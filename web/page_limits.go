@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -43,14 +43,14 @@ var (
 
 // limitList is the page with the limits of one receiver, or of all that have some.
 type limitList struct {
-	At       time.Time         `json:"at"`
-	Receiver string            `json:"receiver,omitempty"` // if the limits are only those of one
-	Limits   []ops.LimitState  `json:"limits"`
-	Shared   []read.SharedRate `json:"shared_rates,omitempty"` // absent if no rate is shared
+	At       time.Time            `json:"at"`
+	Receiver string               `json:"receiver,omitempty"` // if the limits are only those of one
+	Limits   []ops.LimitState     `json:"limits"`
+	Shared   []console.SharedRate `json:"shared_rates,omitempty"` // absent if no rate is shared
 }
 
 // SharedRatesOf returns the rates that the members share, as in "rate 5/s; rate 1/s for each key".
-func (l *limitList) SharedRatesOf(shared read.SharedRate) string {
+func (l *limitList) SharedRatesOf(shared console.SharedRate) string {
 	var rates []string
 	for _, s := range l.Limits {
 		if s.InForce.Rate == 0 || !slices.Contains(shared.Receivers, s.Receiver) {
@@ -66,7 +66,7 @@ func (l *limitList) SharedRatesOf(shared read.SharedRate) string {
 
 // Text describes a limit in a row. It names a shared rate instead of repeating it, because readers would add up the rows.
 func (l *limitList) Text(row ops.LimitState, limit ops.Limit) string {
-	i := slices.IndexFunc(l.Shared, func(s read.SharedRate) bool { return slices.Contains(s.Receivers, row.Receiver) })
+	i := slices.IndexFunc(l.Shared, func(s console.SharedRate) bool { return slices.Contains(s.Receivers, row.Receiver) })
 	isInForce := limit.Rate == row.InForce.Rate && limit.Burst == row.InForce.Burst
 	if i < 0 || limit.Rate == 0 || !isInForce {
 		return limit.String()
@@ -83,7 +83,7 @@ func limits(r *request) (_ any, err error) {
 	if list.Limits, err = ops.Limits(r.Context(), r.Store, list.Receiver); err != nil {
 		return nil, err
 	}
-	if list.Shared, err = read.SharedRates(r.Context(), r.Store, list.Receiver); err != nil {
+	if list.Shared, err = console.SharedRates(r.Context(), r.Store, list.Receiver); err != nil {
 		return nil, err
 	}
 	list.At, err = r.Store.Now(r.Context())

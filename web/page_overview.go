@@ -8,7 +8,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -23,9 +23,9 @@ var overviewSection = section{
 // deliveries come from one report, so that they agree.
 type overviewData struct {
 	*ops.Report
-	More  int                       `json:"receivers_left_out"`
-	Hours map[string][]pages.Minute `json:"last_hour"` // by receiver
-	Slots *ops.Slots                `json:"slots"`
+	More  int                         `json:"receivers_left_out"`
+	Hours map[string][]console.Minute `json:"last_hour"` // by receiver
+	Slots *ops.Slots                  `json:"slots"`
 
 	whole    *ops.Report // with all receivers
 	revealed bool        // it has texts that only users with the right to payloads may see
@@ -73,7 +73,7 @@ func totalsOf(receivers ...*ops.Receiver) (sum totals) {
 
 // laneStages is the picture of a lane.
 type laneStages struct {
-	pages.Stages
+	console.Stages
 	State *ops.Lane `json:"-"`
 }
 
@@ -142,7 +142,7 @@ func overview(r *request) (any, error) {
 }
 
 func (r *request) withPictures(o *overviewData, shown chartRange) (*overviewPage, error) {
-	stages, err := pages.Of(o.whole).LaneStages(r.Context(), r.dashboard.Store)
+	stages, err := console.Of(o.whole).LaneStages(r.Context(), r.dashboard.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -204,14 +204,14 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*overview
 		return nil, err
 	}
 	d.rememberNouns(report)
-	o := &overviewData{Report: new(*report), Slots: slots, Hours: map[string][]pages.Minute{}, whole: report}
+	o := &overviewData{Report: new(*report), Slots: slots, Hours: map[string][]console.Minute{}, whole: report}
 	if all := slices.Clone(report.Receivers); len(all) > shownReceivers {
 		slices.SortStableFunc(all, func(a, b *ops.Receiver) int { return cmp.Compare(b.Owed+b.Failed, a.Owed+a.Failed) })
 		o.More = len(all) - shownReceivers
 		o.Receivers = all[:shownReceivers]
 	}
 	for _, receiver := range o.Receivers {
-		o.Hours[receiver.Key] = pages.Of(report).LastHour(receiver)
+		o.Hours[receiver.Key] = console.Of(report).LastHour(receiver)
 	}
 	return o, nil
 }
@@ -221,7 +221,7 @@ type helpButton struct{ Text, Path string }
 
 // Buttons returns those of a problem.
 func (o *overviewData) Buttons(problem ops.Problem) []command.Button {
-	return pages.Of(o.whole).Buttons(problem)
+	return console.Of(o.whole).Buttons(problem)
 }
 
 // remedies returns the buttons of a problem that a role may use.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/status/phrase"
-	"github.com/waybill-go/waybill/internal/status/read"
 )
 
 // processRow is one program. Each of its relays and workers has a heartbeat, but an operator starts and stops them together.
@@ -37,9 +36,9 @@ func (o *overviewPage) ProcessRows() (rows []*processRow) {
 		}
 		row.Slots += p.Slots
 		for _, lane := range p.Lanes {
-			row.Lanes = read.SortedSet(append(row.Lanes, cmp.Or(o.queueOf(lane), lane)))
+			row.Lanes = slices.Compact(slices.Sorted(slices.Values(append(row.Lanes, cmp.Or(o.queueOf(lane), lane)))))
 		}
-		row.Receivers = read.SortedSet(slices.Concat(row.Receivers, p.Receivers))
+		row.Receivers = slices.Compact(slices.Sorted(slices.Values(slices.Concat(row.Receivers, p.Receivers))))
 		row.Differs = cmp.Or(row.Differs, p.Differs)
 		row.StartedAt = clock.EarliestSet(row.StartedAt, p.StartedAt)
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -22,7 +22,7 @@ var receiverView = view{
 // receiverPage is the page of one receiver. Its name is a parameter, because a path cannot have every name.
 type receiverPage struct {
 	At time.Time `json:"at"`
-	*pages.ReceiverDetails
+	*console.ReceiverDetails
 	Problems  []ops.Problem `json:"problems"`
 	Chart     *chart        `json:"chart"`
 	RunTimes  *timesChart   `json:"run_times"`
@@ -37,7 +37,7 @@ type receiverPage struct {
 
 // Buttons returns those of a problem.
 func (p *receiverPage) Buttons(problem ops.Problem) []command.Button {
-	return pages.Of(p.report).Buttons(problem)
+	return console.Of(p.report).Buttons(problem)
 }
 
 // ShareOf returns which part of the failed attempts had an error. The page shows no count of them, because the
@@ -68,7 +68,7 @@ func receiver(r *request) (any, error) {
 }
 
 func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverPage, error) {
-	details, err := pages.Of(report).Details(r.Context(), r.dashboard.Store, r.FormValue("name"))
+	details, err := console.Of(report).Details(r.Context(), r.dashboard.Store, r.FormValue("name"))
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (r *request) readReceiver(report *ops.Report, shown chartRange) (*receiverP
 	}
 	if declared := r.dashboard.Store.Info().Registry.Receiver(p.Key); declared != nil {
 		p.OnFailure = declared.OnFailure
-	} else if recorded := pages.Of(report).Recorded(p.Key); recorded != nil {
+	} else if recorded := console.Of(report).Recorded(p.Key); recorded != nil {
 		p.OnFailure = recorded.OnFailure
 	}
 	for _, problem := range report.Problems {

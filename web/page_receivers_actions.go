@@ -9,7 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -61,7 +61,7 @@ func replay(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if err != nil {
 		return changeData{}, err
 	}
-	did, err := selection.Apply(ctx, r.Config.Store, asked, a)
+	did, err := console.Apply(ctx, r.Config.Store, asked, a)
 	skipped, hasSkipped := errors.AsType[*store.SkippedError](err)
 	if c, conceals := r.Store.(*concealed); conceals && hasSkipped { // Targets functions read payloads
 		reason := skipped.Err.Error()
@@ -88,7 +88,7 @@ func pause(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 			return changeData{}, err
 		}
 	}
-	did, err := selection.Apply(ctx, r.Store, asked, a)
+	did, err := console.Apply(ctx, r.Store, asked, a)
 	switch subject := cmp.Or(stored.ShownName(asked.Receiver), "lane "+asked.Lane); {
 	case asked.Target != "":
 		return changeOf(did.Effect, err)

@@ -10,10 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/planner"
 	traffic "github.com/waybill-go/waybill/internal/planner/replay"
-	"github.com/waybill-go/waybill/internal/status/read"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/sizing"
@@ -145,31 +144,11 @@ func (r *request) illustrate(lane *lanePage) (err error) {
 	if r.api {
 		return nil
 	}
-	if lane.halts, err = r.haltsOf(lane.Name()); err != nil {
+	if lane.halts, err = console.HaltsOf(r.Context(), r.Store, lane.Name()); err != nil {
 		return err
 	}
 	lane.Picture, err = newPicture(lane)
 	return err
-}
-
-// haltsOf returns a sentence for each reason why a lane's deliveries aren't running now.
-func (r *request) haltsOf(lane string) (all []string, err error) {
-	now, err := read.OverviewOf(r.Context(), r.Store)
-	if err != nil {
-		return nil, err
-	}
-	if known := now.Lane(lane); known == nil || known.Workers == 0 {
-		all = append(all, "No worker is running for this lane. The forecast assumes that you start the slots below.")
-	} else if slots, _ := now.Slots(lane); slots == 0 { // such as a RabbitMQ Outbox that can't reach its broker
-		all = append(all, "This lane's workers are running, but can't deliver right now. The forecast assumes that they recover.")
-	}
-	for _, pause := range now.Pauses {
-		if cmp.Or(now.LaneOf(pause.Receiver), pause.Lane) == lane {
-			what := cmp.Or(stored.ShownName(pause.Receiver), "This lane")
-			all = append(all, what+" is paused. The forecast assumes that you resume it.")
-		}
-	}
-	return all, nil
 }
 
 // judge returns a lane with the advice for its current load.
@@ -222,7 +201,7 @@ func (r *request) plan(l *lanePage, replays bool, badSince error) error {
 		return nil
 	}
 	form.reachSlots(report.Replay.Workers * report.Replay.WorkerSlots)
-	l.Plan.Command = read.Advise(r.Context(), r.Store, l.replayCommand(req))
+	l.Plan.Command = console.Advise(r.Context(), r.Store, l.replayCommand(req))
 	return r.replayToday(l, req)
 }
 

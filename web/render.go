@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -19,6 +20,7 @@ import (
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/status/command"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -129,10 +131,21 @@ type page struct {
 	phrase.Nouns // of the page's receiver, or else of the store
 	OfStore      phrase.Nouns
 	traceURL     string
+	replayable   func() (func(receiver string) bool, error)
 }
 
 // Operates reports whether the page has the buttons of an operator.
 func (p page) Operates() bool { return p.User.Role >= Operate }
+
+// Replays reports whether the user can replay for a receiver, or for any if its name is empty. After an error, the preview
+// has to tell.
+func (p page) Replays(receiver string) bool {
+	if !p.Operates() {
+		return false
+	}
+	can, err := p.replayable()
+	return err != nil || can(receiver)
+}
 
 // row is a page with one of its values, because a template takes only one argument.
 type row struct {
@@ -183,6 +196,7 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		Action: r.view.action, Installation: r.installation, traceURL: r.TraceURL, Ignored: r.ignored,
 		Refresh: r.Method == http.MethodGet && r.view.action == nil, // an action has fields to fill in
 	}
+	p.replayable = sync.OnceValues(func() (func(string) bool, error) { return console.Replayable(r.Context(), r.Config.Store) })
 	p.OfStore, p.Nouns = r.nounsFor(""), r.nounsOf(data)
 	if p.Action != nil {
 		path, query := r.pageBefore()

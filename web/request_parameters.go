@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
@@ -196,13 +196,13 @@ func (r *request) resolveReceivers() (err error) {
 	return nil
 }
 
-// receiverKey is pages.ReceiverKey. Requests that only read share its answer.
+// receiverKey is console.ReceiverKey. Requests that only read share its answer.
 func (r *request) receiverKey(name string) (string, error) {
 	if r.Method == http.MethodPost {
-		return pages.ReceiverKey(r.Context(), r.Config.Store, name)
+		return console.ReceiverKey(r.Context(), r.Config.Store, name)
 	}
 	key, err := r.shared.get(r.Context(), question{address: "key of " + name}, func() (any, error) {
-		return pages.ReceiverKey(r.Context(), r.Config.Store, name)
+		return console.ReceiverKey(r.Context(), r.Config.Store, name)
 	})
 	if err != nil {
 		return "", err

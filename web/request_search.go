@@ -9,8 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/pages"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/store"
 )
@@ -34,11 +33,11 @@ func searchWords() (all []string) {
 // query is what a user has typed, as in status:failed receiver:crm.notify since:1h.
 type query struct {
 	command.Action
-	found  selection.Found // for its own ids
-	id     int64           // of a delivery or an event
-	search *store.Search   // key=value: events by their payload
-	plain  string          // words without a name, as in acme
-	named  []string        // the other words, as in status:failed
+	found  console.Found // for its own ids
+	id     int64         // of a delivery or an event
+	search *store.Search // key=value: events by their payload
+	plain  string        // words without a name, as in acme
+	named  []string      // the other words, as in status:failed
 }
 
 // search returns the parameter q, with the parameter receiver as one more word.
@@ -58,7 +57,7 @@ func (r *request) query(text string, now time.Time) (query, error) {
 	if err != nil {
 		return q, err
 	}
-	if q.Receiver, err = pages.ReceiverKey(r.Context(), r.Store, q.Receiver); err != nil {
+	if q.Receiver, err = console.ReceiverKey(r.Context(), r.Store, q.Receiver); err != nil {
 		return q, err
 	}
 	return q, r.checkLane(q.Receiver)

@@ -16,7 +16,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/feature/registrar"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -321,7 +321,7 @@ func TestCancellingABatchReachesTheMembersThatWaitForTheirFirstReceiver(t *testi
 		for n := 1; n <= 3; n++ {
 			api.startBatch(placed{"acme", n})
 		}
-		did, err := selection.Apply(w.Context(), w.tool, command.Action{Verb: command.ToCancel, Filter: store.Filter{Batch: 1}}, ops.Action{})
+		did, err := console.Apply(w.Context(), w.tool, command.Action{Verb: command.ToCancel, Filter: store.Filter{Batch: 1}}, ops.Action{})
 		if did.Count != 1 || did.Undo != "" || err != nil {
 			w.Fatalf("cancelled %d, with the undo %q: %v", did.Count, did.Undo, err)
 		}

@@ -26,7 +26,7 @@ const (
 )
 
 // Action is what an operator asks for: a verb, a selection and options. Flags, searches and forms are read into one through
-// [Fields] and [Options], and package operator applies it. A remedy is one too, so its command, from [Action.String], and its
+// [Fields] and [Options], and package console applies it. A remedy is one too, so its command, from [Action.String], and its
 // button, from [Action.Path], can't select different rows.
 type Action struct {
 	Verb Verb

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/figures"
-	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store/mysql"
 )
@@ -31,7 +31,7 @@ func TestMySQLEstimatesABacklogWithoutReadingAllOfIt(t *testing.T) {
 	st := b.Store.(*mysql.Store).WithTx(waybill.FromSQL(tx))
 
 	before := b.rowsRead(tx)
-	b.must(pages.ReceiverKey(t.Context(), st, "r1"))
+	b.must(console.ReceiverKey(t.Context(), st, "r1"))
 	if read := b.rowsRead(tx) - before; read > 1000 {
 		t.Errorf("looked up a receiver's name by reading %d rows", read)
 	}

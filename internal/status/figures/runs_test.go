@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/figures"
-	"github.com/waybill-go/waybill/internal/status/pages"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
@@ -55,12 +55,12 @@ func TestRunTimesOfASmallAndALargeHistory(t *testing.T) {
 }
 
 func checkRunTimes(b *backlog) {
-	read := func(st store.Store, receiver string, span time.Duration) *pages.RunTimes {
+	read := func(st store.Store, receiver string, span time.Duration) *console.RunTimes {
 		report, err := ops.Status(b.Context(), st, nil)
 		if err != nil {
 			b.Fatal(err)
 		}
-		times, err := new(pages.Histories).RunTimes(b.Context(), report, receiver, span)
+		times, err := new(console.Histories).RunTimes(b.Context(), report, receiver, span)
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// Source is what a report was calculated from. By embedding it, ops.Report carries it to package pages without making it
+// Source is what a report was calculated from. By embedding it, ops.Report carries it to package console without making it
 // a part of its API.
 type Source struct {
 	state   *State

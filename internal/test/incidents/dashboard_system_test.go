@@ -17,7 +17,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/storage/housekeeping"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/incidents"
@@ -160,7 +160,7 @@ func shows(t *testing.T, page string, parts ...string) {
 
 // buttonsOf returns the labels of the buttons that a role should get for a problem.
 func buttonsOf(status *ops.Report, p ops.Problem, role web.Role) (labels []string) {
-	for _, button := range pages.Of(status).Buttons(p) {
+	for _, button := range console.Of(status).Buttons(p) {
 		if role >= web.Operate || strings.HasPrefix(button.Text, "Show") {
 			labels = append(labels, button.Text)
 		}

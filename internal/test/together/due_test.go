@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/selection"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
@@ -118,7 +118,7 @@ func TestReminderMovesWithANewDedupeKey(t *testing.T) {
 		s.insert("reminder", "first", time.Now().Add(time.Hour), "reminder-7-v1")
 		poll.Until(s, "the row is fired", func() bool { return len(s.deliveries("")) == 1 })
 		var filter store.Filter
-		must(selection.ByOwnIDs(s.Context(), s.tool, port.OwnIDs{DedupeKey: "reminder-7-v1"}, &filter))(s)
+		must(console.ByOwnIDs(s.Context(), s.tool, port.OwnIDs{DedupeKey: "reminder-7-v1"}, &filter))(s)
 		n, _, err := ops.Cancel(s.Context(), s.tool, filter, byAnn)
 		must(n, err)(s)
 		s.insert("reminder", "dropped", nil, "reminder-7-v1")

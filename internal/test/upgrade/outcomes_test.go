@@ -12,7 +12,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/calls"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
 	"github.com/waybill-go/waybill/internal/feature/sample"
-	"github.com/waybill-go/waybill/internal/status/pages"
+	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -130,7 +130,7 @@ func TestRowsFromBeforeFormat9AreReadAndCountedOn(t *testing.T) {
 
 		report, err := ops.Status(b.Context(), st, nil)
 		b.must(err)
-		_, err = new(pages.Histories).Read(b.Context(), report, "", time.Hour)
+		_, err = new(console.Histories).Read(b.Context(), report, "", time.Hour)
 		b.must(err)
 	})
 }

@@ -1,4 +1,4 @@
-package pages
+package console
 
 import (
 	"context"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill/internal/status/actionlog"
-	"github.com/waybill-go/waybill/internal/status/selection"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -46,7 +45,7 @@ func Actions(ctx context.Context, st store.Store, only string, before int64) (al
 		}
 		_ = json.Unmarshal(record.Payload, &did) // it reads what it can
 		did.Event, did.At = record.ID, record.RecordedAt
-		if did.Cancelled != nil && selection.IsCancelID(record.CorrelationID) {
+		if did.Cancelled != nil && IsCancelID(record.CorrelationID) {
 			did.Undo = record.CorrelationID
 		}
 		all = append(all, did.Action)

@@ -1,6 +1,10 @@
-// Package pages reads what the commands and the dashboard show beyond package ops: charts, the page of a receiver, the
-// stages of a lane, and the names that a search can find. Its errors for a wrong request are those of package input.
-package pages
+// Package console is what the commands and the dashboard share beyond package ops, so that they can't disagree. They only
+// read flags or forms, and choose the words of the answer.
+//
+// [Prepare] and [Change.Apply] carry out an operator's action. Their rules are kept out of ops because they would change the
+// results of programs, which pass exact filters. The other files read charts, the page of a receiver, the stages of a lane,
+// and what a search can find. Errors for a wrong request are those of package input.
+package console
 
 import (
 	"slices"
