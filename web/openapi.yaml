@@ -791,15 +791,30 @@ components:
                   type: string
               deliveries:
                   type: integer
+              early:
+                  type: boolean
               event_id:
                   type: integer
               events:
                   type: integer
+              failed:
+                  description: those of the pruned events that had a failed delivery
+                  type: integer
               filter:
                   type: object
                   additionalProperties: {}
+              lost:
+                  type: boolean
+              payloads:
+                  description: that a prune has deleted from other events
+                  type: integer
               reason:
                   type: string
+              reopened:
+                  description: of the deliveries
+                  type: integer
+              running:
+                  type: boolean
               undo:
                   description: the id of a cancel that can be undone
                   type: string
@@ -808,6 +823,9 @@ components:
           required: [cancelled, created_at, failed, id, members, name, owed, state, succeeded, text, then, wait_for_failed]
           properties:
               cancelled:
+                  type: integer
+              cancelled_nested:
+                  description: 'CancelledNested is the part of Cancelled that doesn''t stand for deliveries: each cancelled nested batch counts as one.'
                   type: integer
               created_at:
                   type: string
@@ -2536,6 +2554,9 @@ components:
               set:
                   description: of a dry run; an action with this parameter changes nothing else
                   type: string
+              stopped:
+                  description: an error has ended it halfway
+                  type: boolean
               text:
                   description: what will happen, or what has happened
                   type: string
@@ -2710,6 +2731,9 @@ components:
                   description: if the errors are only those of one
                   type: string
               since:
+                  type: string
+                  format: date-time
+              until:
                   type: string
                   format: date-time
       web.Lane:
@@ -2917,16 +2941,22 @@ components:
                   type: integer
       web.batchDetails:
           type: object
-          required: [at, cancelled, created_at, errors, failed, id, members, name, owed, state, still_failed, succeeded, text, then, wait_for_failed]
+          required: [at, cancelled, created_at, deliveries, errors, failed, id, members, name, owed, state, still_failed, succeeded, text, then, wait_for_failed]
           properties:
               at:
                   type: string
                   format: date-time
               cancelled:
                   type: integer
+              cancelled_nested:
+                  description: 'CancelledNested is the part of Cancelled that doesn''t stand for deliveries: each cancelled nested batch counts as one.'
+                  type: integer
               created_at:
                   type: string
                   format: date-time
+              deliveries:
+                  description: Deliveries is how many deliveries a list of the batch has now.
+                  type: integer
               ended_at:
                   type: string
                   format: date-time
@@ -2966,6 +2996,9 @@ components:
                   type: array
                   items:
                       $ref: '#/components/schemas/ops.NestedFailure'
+              note:
+                  description: Note says why that list differs from the totals of an ended batch, as it does after a prune or a retry.
+                  type: string
               open_nested:
                   description: how many of the batches that are nested in this one are open
                   type: integer

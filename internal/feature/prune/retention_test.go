@@ -173,10 +173,14 @@ func TestForeverNeedsATimeToPrune(t *testing.T) {
 		if _, err := shop.FireAll(s.Context(), waybill.Envelope{Event: waybill.Event{Name: "code", Payload: []byte("1")}, Delete: waybill.WhenSettled}); err != nil {
 			s.Fatal(err)
 		}
-		s.runAPrune(s.open("mail", 0))
-		for _, st := range []store.Store{shop, nobody, oneOff{s.open("mail", 0), -1}} {
+		s.wantError("kept forever", s.prune(nobody, 0))
+		mail := s.open("mail", 0)
+		s.runAPrune(mail)
+		for _, st := range []store.Store{shop, oneOff{mail, -1}} {
 			s.wantError("kept forever", s.prune(st, 0))
 		}
+		s.fire(mail, 40)
+		s.wantError("<nil>", s.prune(nobody, 0)) // it follows each service's time
 		s.want("without a time", "shop.4000 code")
 		s.wantError("<nil>", s.prune(shop, 90*day))
 		s.want("with one", "")
