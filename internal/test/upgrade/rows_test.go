@@ -76,5 +76,9 @@ func (b *testBundle) rowsOf(columns map[string][]string) map[string][]string {
 
 func (b *testBundle) allRows() map[string][]string {
 	b.Helper()
-	return b.rowsOf(b.columns())
+	all := b.rowsOf(b.columns())
+	for table, rows := range all { // tables that were migrated before they got a copy's rows have their own id too
+		all[table] = append([]string(nil), slices.DeleteFunc(rows, func(row string) bool { return strings.Contains(row, "|store_id|") })...)
+	}
+	return all
 }
