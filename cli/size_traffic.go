@@ -58,7 +58,8 @@ func (a *app) readExport(cmd *cobra.Command, path string, format files.Format) (
 // checkTraffic checks the flags that choose the traffic and the goal for its wait.
 func (f *sizeFlags) checkTraffic(flags *pflag.FlagSet) error {
 	given := flags.Changed
-	notForFiles := firstGiven(flags, planner.LoadInputs, []string{"live", "lane", "since", "lease", "no-window", "table"})
+	notForFiles := firstGiven(flags, planner.LoadInputs, []string{"live", "lane", "since", "until", "lease", "no-window", "table"})
+	period := firstGiven(flags, []string{"since", "until"})
 	switch typed := firstGiven(flags, planner.LoadInputs, planner.RunInputs); {
 	case given("wait") && f.Wait <= 0:
 		return usagef("--wait %s: use a time above 0, such as 5s", f.Wait)
@@ -70,10 +71,10 @@ func (f *sizeFlags) checkTraffic(flags *pflag.FlagSet) error {
 		return usagef("--arrivals-from and --%s can't be combined: remove one", notForFiles)
 	case f.file != "" && f.check && !given("wait"):
 		return usagef("--check needs --wait")
-	case given("since") && !f.live:
-		return usagef("--since needs --live")
-	case given("since") && typed != "":
-		return usagef("--since replays what happened, and --%s describes another load: remove one", typed)
+	case period != "" && !f.live:
+		return usagef("--%s needs --live", period)
+	case period != "" && typed != "":
+		return usagef("--%s replays what happened, and --%s describes another load: remove one", period, typed)
 	}
 	return nil
 }

@@ -86,6 +86,7 @@ func TestSizeForAWait(t *testing.T) {
 			{"simulate --slots 1" + file, 0, "3m2"},
 			{"size --live --since 1h --slots 10 --wait 1m --check", 0, "This replays 35 deliveries"},
 			{"size --live --wait 1m --check", 5, "because no worker is running"},
+			{"size --live --since 2h --until 1h", 1, "30 finished runs"},
 			{"size --live --since 2200-01-01", 1, "30 finished runs"},
 			// By Erlang's formula, the p99 wait is 66 s with 3 slots and 14 s with 4.
 			{"size --arrivals 1/min --run 1m --wait 70s", 0, "Use 3 slots to start 99% of deliveries within 1m10s."},

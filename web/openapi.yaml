@@ -146,6 +146,7 @@ paths:
         - {name: question, in: query, description: "the preset for the values that you leave out: today, growth, steady, burst (the default) or outage; the first two replay the history unless you describe another load", schema: {type: string}}
         - {name: wait, in: query, description: acceptable p99 wait in seconds; makes today the default question, schema: {type: number}}
         - {name: since, in: query, description: "the period to replay, such as 2d or a time; 7d by default", schema: {type: string}}
+        - {$ref: "#/components/parameters/until"}
         - {name: backlog, in: query, description: deliveries that are already waiting, schema: {type: number}}
         - {name: workers, in: query, description: slots of all workers; 0 calculates them, schema: {type: number}}
         - {name: run, in: query, description: average run time in seconds, schema: {type: number}}

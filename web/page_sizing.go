@@ -97,7 +97,7 @@ func lanes(r *request) (any, error) {
 	}
 	var all []*lanePage
 	for _, name := range slices.Sorted(maps.Keys(running)) {
-		all = append(all, r.judge(name, running[name], time.Time{}))
+		all = append(all, r.judge(name, running[name], time.Time{}, time.Time{}))
 	}
 	return all, nil
 }
@@ -108,9 +108,10 @@ func lane(r *request) (any, error) {
 		return nil, err
 	}
 	since, badSince := r.since(running.Now, time.Time{})
-	lane := r.judge(r.PathValue("lane"), running, since)
+	until, badUntil := r.time("until", running.Now, time.Time{})
+	lane := r.judge(r.PathValue("lane"), running, since, until)
 	r.shareTraffic(lane)
-	err = r.plan(lane, r.asksForReplay(), badSince)
+	err = r.plan(lane, r.asksForReplay(), cmp.Or(badSince, badUntil))
 	if err == nil {
 		err = r.illustrate(lane)
 	}
@@ -152,8 +153,8 @@ func (r *request) illustrate(lane *lanePage) (err error) {
 }
 
 // judge returns a lane with the advice for its current load.
-func (r *request) judge(name string, running ops.Measurement, since time.Time) *lanePage {
-	source := planner.FromLane(r.Context(), r.Store, name, running, since)
+func (r *request) judge(name string, running ops.Measurement, since, until time.Time) *lanePage {
+	source := planner.FromLane(r.Context(), r.Store, name, running, since, until)
 	question := source.Question()
 	report, err := planner.Answer(r.Context(), source, planner.Request{Question: question, AveragesOnly: true})
 	lane := &laneData{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
@@ -177,13 +178,13 @@ func (r *request) plan(l *lanePage, replays bool, badSince error) error {
 	if err := cmp.Or(l.Form.check(), badSince); err != nil {
 		return err
 	}
-	if r.FormValue("since") != "" && !replays {
-		return refuse("since replays what happened, but the other parameters describe another load: remove one")
+	if r.FormValue("since")+r.FormValue("until") != "" && !replays {
+		return refuse("since and until replay what happened, but the other parameters describe another load: remove one")
 	}
 	form, req := l.Form, l.Form.request(l.source.Question())
 	report, err := planner.Answer(r.Context(), l.source, req)
 	switch tooFew := errors.Is(err, traffic.ErrTooFew); {
-	case tooFew && form.Since == "":
+	case tooFew && form.Since+form.Until == "":
 		return r.plan(l, false, nil)
 	case !tooFew && errors.As(err, new(planner.HistoryError)):
 		return err

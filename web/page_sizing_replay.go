@@ -22,7 +22,7 @@ func (r *request) asksForReplay() bool {
 	if slices.ContainsFunc(sliders, func(s slider) bool { return has(s.Name) && !slices.Contains(replayInputs, s.Name) }) {
 		return false
 	}
-	explicit := has("wait") || has("since")
+	explicit := has("wait") || has("since") || has("until")
 	if r.api && !explicit { // programs rely on the values of the current load
 		return false
 	}
@@ -72,7 +72,7 @@ func (r *request) sharingBooks() context.Context {
 func (r *request) shareTraffic(l *lanePage) {
 	read := l.source.Traffic
 	once := sync.OnceValues(func() (*traffic.Trace, error) {
-		found, err := r.traces.get(r.Context(), question{address: l.Name() + "?" + r.FormValue("since")}, func() (any, error) {
+		found, err := r.traces.get(r.Context(), question{address: l.Name() + "?" + r.FormValue("since") + "&" + r.FormValue("until")}, func() (any, error) {
 			trace, err := read(r.Context())
 			return sharedTrace{trace}, err
 		})
@@ -108,6 +108,7 @@ func (l *lanePage) replayCommand(q planner.Request) string {
 	}
 	add(q.Wait > 0, "wait", planner.Span(q.Wait.Seconds()))
 	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
+	add(l.Form.Until != "", "until", escape.Shell(l.Form.Until))
 	add(q.Growth != 1, "growth", q.Growth)
 	add(q.Load.Workers != q.Running || (q.Given("processes") && q.Given("slots")), "slots", q.Load.Workers)
 	add(q.Receivers > 1 || q.Receivers != l.source.Question().Receivers, "receiver-count", q.Receivers)

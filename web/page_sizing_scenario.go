@@ -31,11 +31,11 @@ type planData struct {
 
 // scenario is the load that the URL of a lane's page describes. A preset supplies whatever the URL leaves out.
 type scenario struct {
-	Question string // the name of the preset
-	Replays  bool   // the answer comes from the lane's recorded traffic
-	Since    string // the period of that, as it was typed
-	NoWindow bool
-	Unfolded bool // an input that is usually folded away has been changed
+	Question     string // the name of the preset
+	Replays      bool   // the answer comes from the lane's recorded traffic
+	Since, Until string // the period of that, as it was typed
+	NoWindow     bool
+	Unfolded     bool // an input that is usually folded away has been changed
 
 	SinceMistake string // why Since can't be read
 	Refusal      string // why there is no answer
@@ -61,7 +61,7 @@ var (
 )
 
 func planParameters() []parameter {
-	all := []parameter{noWindowParam.orEmpty(), questionParam.orEmpty(), textParam("since").orEmpty()}
+	all := []parameter{noWindowParam.orEmpty(), questionParam.orEmpty(), textParam("since").orEmpty(), textParam("until").orEmpty()}
 	for _, s := range sliders {
 		all = append(all, textParam(s.Name).orEmpty())
 	}
@@ -108,6 +108,7 @@ var sliders = []slider{
 // inFields rewords the planner's hints, which name the command's flags, for the fields of the form.
 var inFields = strings.NewReplacer(
 	"Pass --since", "Set Since to",
+	"with --since and --until", "under Since and Until",
 	"with --since", "under Since",
 	"pass --wait", "set Acceptable p99 wait",
 	"--cv, or --p99", "Run time variation, or a p99 run time",
@@ -174,7 +175,7 @@ func (r *request) readScenario(measured planner.Question, replays bool) *scenari
 	}
 	today := startValues("today", measured)
 	asksAboutWait := r.FormValue("wait") != "" && r.FormValue("backlog") == ""
-	if s.Replays, s.Since = replays, r.FormValue("since"); replays || asksAboutWait {
+	if s.Replays, s.Since, s.Until = replays, r.FormValue("since"), r.FormValue("until"); replays || asksAboutWait {
 		s.Question = cmp.Or(s.Question, "today")
 	} else if !r.api && len(r.given) == 0 && measured.Load.Run > 0 && today["arrivals"]+today["backlog"] > 0 {
 		s.Question = "today"

@@ -31,7 +31,7 @@ func TestThePlannerReplaysTasks(t *testing.T) {
 		lane := b.store.Info().Registry.Receiver(b.await(40)[0].Receiver).Lane
 		measured, err := ops.Measure(t.Context(), b.store, nil, lane)
 		b.must(err)
-		source := planner.FromLane(t.Context(), b.store, lane, measured, time.Time{})
+		source := planner.FromLane(t.Context(), b.store, lane, measured, time.Time{}, time.Time{})
 		q := source.Question()
 		q.Wait = 3500 * time.Millisecond
 		report, err := planner.Answer(t.Context(), source, planner.Request{Question: q})
@@ -73,12 +73,12 @@ func TestThePlannerNoticesPlainTasks(t *testing.T) {
 				}
 				time.Sleep(35 * time.Second)
 				lane := b.store.Info().Registry.Receiver(b.await(30)[0].Receiver).Lane
-				trace, err := replay.OfLane(t.Context(), b.store, lane, time.Time{})
+				trace, err := replay.OfLane(t.Context(), b.store, lane, time.Time{}, time.Time{})
 				b.must(err)
 				if !strings.Contains(trace.Missing, test.want) || (test.want == "" && trace.Missing != "") {
 					t.Errorf("got %q, want %q", trace.Missing, test.want)
 				}
-				_, err = replay.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{})
+				_, err = replay.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{}, time.Time{})
 				if err == nil || !strings.Contains(err.Error(), "pass --lane with one of "+lane) {
 					t.Errorf("for the default lane: %v", err)
 				}

@@ -176,7 +176,7 @@ func (b *bench) deliver(ctx context.Context, slots int) (p99 time.Duration, hist
 		}
 	}
 	slices.Sort(waits)
-	history, err = replay.OfLane(ctx, st, waybill.DefaultLane, time.Time{})
+	history, err = replay.OfLane(ctx, st, waybill.DefaultLane, time.Time{}, time.Time{})
 	return waits[(99*len(waits)-1)/100], history, err
 }
 

@@ -84,7 +84,7 @@ func (p *Replay) isOutgrown() bool {
 
 // causes lists what can explain why the replay doesn't match what happened.
 func (p *Replay) causes() string {
-	const remedy = ". To leave out an unusual time, choose a shorter period with --since."
+	const remedy = ". To leave out an unusual time, choose a shorter period with --since and --until."
 	if p.tooEarly {
 		return fmt.Sprintf("That is expected if you have just changed your workers, so check again after %d more deliveries.",
 			enoughDeliveries)

@@ -39,7 +39,7 @@ func TestABusyLaneGetsAdviceForItsTimeout(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			trace, err := replay.OfLane(t.Context(), st, waybill.DefaultLane, since)
+			trace, err := replay.OfLane(t.Context(), st, waybill.DefaultLane, since, time.Time{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -115,7 +115,7 @@ func TestAHealthyLaneLacksNoWork(t *testing.T) {
 		}
 		stop()
 		running.Wait()
-		if trace, err := replay.OfLane(t.Context(), st, waybill.DefaultLane, time.Time{}); err != nil || trace.Missing != "" {
+		if trace, err := replay.OfLane(t.Context(), st, waybill.DefaultLane, time.Time{}, time.Time{}); err != nil || trace.Missing != "" {
 			t.Fatalf("%v, %+v", err, trace)
 		}
 		m, err := ops.Measure(t.Context(), st, nil, waybill.DefaultLane)

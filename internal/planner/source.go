@@ -21,10 +21,10 @@ type Source struct {
 	measured Question
 }
 
-// FromLane returns a running lane with its history since a time. The zero time is a week ago.
-func FromLane(ctx context.Context, st store.Store, name string, m ops.Measurement, since time.Time) Source {
+// FromLane returns a running lane with its history in a period. By default, that begins a week ago and ends now.
+func FromLane(ctx context.Context, st store.Store, name string, m ops.Measurement, since, until time.Time) Source {
 	return Source{
-		Traffic:  func(ctx context.Context) (*replay.Trace, error) { return replay.OfLane(ctx, st, name, since) },
+		Traffic:  func(ctx context.Context) (*replay.Trace, error) { return replay.OfLane(ctx, st, name, since, until) },
 		measured: questionOf(name, m, declarationsOf(ctx, st, name), since),
 	}
 }

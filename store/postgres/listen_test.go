@@ -183,7 +183,7 @@ func TestCallsEndOnASilentServer(t *testing.T) {
 			"Heartbeat": {store.Process{}}, "Pause": {store.PauseRequest{Lane: "mail"}}, "Resume": {"mail", ""},
 			"Deliveries": {store.Filter{}}, "History": {store.HistoryFilter{}}, "Events": {store.EventFilter{}},
 			"Retry": {store.Filter{}}, "Cancel": {store.Filter{}}, "Replay": {"mail", store.EventFilter{}},
-			"Matching": {store.CountRequest{}}, "Errors": {time.Now()}, "FindEvents": {store.Search{Path: []string{"ID"}, Value: "1"}},
+			"Matching": {store.CountRequest{}}, "Errors": {time.Now(), time.Time{}}, "FindEvents": {store.Search{Path: []string{"ID"}, Value: "1"}},
 			"AddTally": {[]store.Tally{{Receiver: "mail", Failed: 1}}}, "Tallies": {time.Now()}, "Prune": {store.PruneRequest{Keep: time.Hour}},
 			"TallyHour": {time.Now()}, "Routes": {time.Now(), 10},
 			"Check": nil, "Now": nil, "Processes": nil, "Pauses": nil, "Counts": nil, "Sample": nil, "Database": nil,

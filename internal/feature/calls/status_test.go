@@ -48,7 +48,7 @@ func TestStatusCountsCalls(t *testing.T) {
 		if waiting := lane.Due + lane.Queued; waiting < 30 || waiting > 45 || lane.Runs > 60 {
 			t.Errorf("the planner sees %d waiting and %d finished runs", waiting, lane.Runs)
 		}
-		if trace, err := replay.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{}); err != nil {
+		if trace, err := replay.OfLane(t.Context(), b.store, waybill.DefaultLane, time.Time{}, time.Time{}); err != nil {
 			t.Error(err)
 		} else if len(trace.Jobs) != 90 {
 			t.Errorf("the planner replays %d runs", len(trace.Jobs))

@@ -99,7 +99,7 @@ func TestALaneWithoutAnyHistorySaysWhatWasCounted(t *testing.T) {
 		w.daily("mail", 10, 200, aDay-400, 1)
 		w.change(func(r *recordedRun) { r.deleted = true })
 		w.write()
-		_, err := OfLane(t.Context(), w.store, waybill.DefaultLane, time.Time{})
+		_, err := OfLane(t.Context(), w.store, waybill.DefaultLane, time.Time{}, time.Time{})
 		if !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), "lacks all 70 deliveries") {
 			t.Errorf("got %v", err)
 		}

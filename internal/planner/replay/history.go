@@ -23,9 +23,9 @@ type budget struct {
 	ids  int64 // the rows of all lanes, which the database has to look through
 }
 
-// OfLane reads the traffic of a lane since a time. The zero time is a week ago.
-func OfLane(ctx context.Context, st store.Store, lane string, since time.Time) (*Trace, error) {
-	return budget{rows: 140_000, ids: 1_050_000}.read(ctx, st, lane, since)
+// OfLane reads the traffic of a lane that became due in a period. By default, that begins a week ago and ends now.
+func OfLane(ctx context.Context, st store.Store, lane string, since, until time.Time) (*Trace, error) {
+	return budget{rows: 140_000, ids: 1_050_000}.read(ctx, st, lane, since, until)
 }
 
 // reader reads one Trace.
@@ -34,6 +34,7 @@ type reader struct {
 	table      figures.Table
 	books      *coverage.Books
 	since, now time.Time
+	endsEarly  bool // now is the end that the user has chosen, so there can be later work
 	trace      Trace
 
 	names     []string         // of the receivers, including former ones
@@ -53,13 +54,16 @@ type stretch struct {
 	work     []figures.Work
 }
 
-func (b budget) read(ctx context.Context, st store.Store, lane string, since time.Time) (*Trace, error) {
+func (b budget) read(ctx context.Context, st store.Store, lane string, since, until time.Time) (*Trace, error) {
 	state, err := read.BacklogOf(ctx, st, read.Quick)
 	if err != nil {
 		return nil, err
 	}
 	r := reader{budget: b, table: figures.TableOf(st), now: state.At}
 	r.describe(state, lane)
+	if r.endsEarly = !until.IsZero() && until.Before(r.now); r.endsEarly {
+		r.now, r.due = until, 0
+	}
 	if r.books, err = coverage.Open(ctx, st, state, lane, since, mostSums); err != nil {
 		return nil, err
 	}
@@ -77,9 +81,13 @@ func (b budget) read(ctx context.Context, st store.Store, lane string, since tim
 	t := &r.trace
 	t.Length = r.seconds(r.now)
 	for _, s := range stretches {
+		if r.endsEarly {
+			s.to = clock.Earliest(s.to, r.now)
+		}
 		t.Jobs = append(t.Jobs, r.jobsOf(s)...)
 		t.Periods = append(t.Periods, Period{max(0, r.seconds(s.from)), r.seconds(s.to)})
 	}
+	t.Jobs = slices.DeleteFunc(t.Jobs, func(job Job) bool { return r.endsEarly && job.Due > t.Length })
 	slots, _ := state.Slots(lane)
 	t.trimAcks(slots)
 	if t.guessRuns() < fewestRuns || t.Count(Retry)+t.Count(Earlier) == len(t.Jobs) {
@@ -123,6 +131,7 @@ func (r *reader) stretches(ctx context.Context, ids figures.IDs) ([]stretch, err
 		return nil, err
 	}
 	hasAll := len(unfinished) < r.rows/2
+	unfinished = slices.DeleteFunc(unfinished, func(w figures.Work) bool { return r.endsEarly && w.DueAt.After(r.now) })
 	unfinished = r.asCalls(unfinished)
 	if ids.Len() <= r.ids && hasAll {
 		work, err := r.table.WorkIn(ctx, r.names, ids, r.rows)

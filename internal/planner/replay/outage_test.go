@@ -3,6 +3,7 @@ package replay
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/waybill-go/waybill/internal/test/stores"
 )
@@ -36,7 +37,7 @@ func TestAnOutageIsFoundAndLeftOut(t *testing.T) {
 				trace := b.read(t, budget{1000, 1000})
 				if c.deferredAs != "" {
 					db.Exec(fmt.Sprintf("UPDATE #history SET deferred_as = '%s' WHERE outcome = 'deferred'", c.deferredAs))
-					trace, _ = OfLane(t.Context(), b.store, trace.Lane, trace.Start)
+					trace, _ = OfLane(t.Context(), b.store, trace.Lane, trace.Start, time.Time{})
 				}
 				got, want := fmt.Sprintf("%v", trace.Outages), "[]"
 				if c.isOutage {

@@ -122,7 +122,7 @@ func (b *testBundle) read(t *testing.T, within budget) *Trace {
 		tallies = append(tallies, fmt.Sprintf("(%s, 'mail', %d)", b.db.Time(at), n))
 	}
 	b.db.Exec("INSERT INTO #tally (minute, receiver, succeeded) VALUES " + strings.Join(tallies, ","))
-	trace, err := within.read(t.Context(), b.store, waybill.DefaultLane, time.Time{})
+	trace, err := within.read(t.Context(), b.store, waybill.DefaultLane, time.Time{}, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}

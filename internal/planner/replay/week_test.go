@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
+	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
 )
@@ -97,9 +99,34 @@ func (w *recordedWeek) write() {
 
 func (w *recordedWeek) read(t *testing.T, within budget, since time.Time) *Trace {
 	t.Helper()
-	trace, err := within.read(t.Context(), w.store, waybill.DefaultLane, since)
+	trace, err := within.read(t.Context(), w.store, waybill.DefaultLane, since, time.Time{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return trace
+}
+
+func TestAPeriodCanEndBeforeNow(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		w := newRecordedWeek(stores.SQLite(t))
+		w.daily("mail", 200, anHour, anHour, 2)
+		for i := range 1000 { // an import on the last day
+			w.runs = append(w.runs, recordedRun{receiver: "mail", due: 6.5*aDay + float64(i)/100, run: 2, counts: 1})
+		}
+		w.write()
+		for _, within := range []budget{{10_000, 10_000}, {700, 10_000}} { // all rows, and a sample
+			trace, err := within.read(t.Context(), w.store, waybill.DefaultLane, time.Time{}, w.start.Add(6*24*time.Hour))
+			if err != nil {
+				t.Fatal(err)
+			}
+			runs := float64(len(trace.Jobs))
+			if trace.Minutes != nil {
+				runs = math.Round(sum(trace.Minutes))
+			}
+			if late := slices.ContainsFunc(trace.Jobs, func(job Job) bool { return job.Due > 6*aDay }); runs != 1200 || late {
+				t.Errorf("%+v: the six days have %v runs, want 1200; some are later: %t", within, runs, late)
+			}
+		}
+	})
 }

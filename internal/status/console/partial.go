@@ -74,7 +74,11 @@ func BeyondPayloads(ctx context.Context, st store.Store, wanted store.Search) (s
 	newest := cmp.Or(wanted.Events, port.SearchedEvents)
 	const text = `SELECT id FROM %s ORDER BY id DESC LIMIT 1 OFFSET %d`
 	db := st.Tables().Searching()
-	older, err := sqldb.Find(ctx, db, "search events", scan.One[int64], fmt.Sprintf(text, db.Name("event"), newest))
+	table := "waybill_event" // the store puts in its namespace
+	if db.Dialect() == sqldb.Postgres {
+		table = "waybill.event"
+	}
+	older, err := sqldb.Find(ctx, db, "search events", scan.One[int64], fmt.Sprintf(text, table, newest))
 	if len(older) == 0 {
 		return "", err
 	}

@@ -57,3 +57,12 @@ func TestPayloadSearchSaysThatItHasNotReadTheOldestEvents(t *testing.T) {
 		}
 	})
 }
+
+func TestASearchInPayloadsWorksInANamespaceThatBeginsLikeTheDefault(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		if _, err := BeyondPayloads(t.Context(), db.Open(waybill.NewRegistry("shop")), store.Search{}); err != nil {
+			t.Error(err)
+		}
+	}, stores.Options{Namespace: "waybill_shop"})
+}

@@ -124,7 +124,7 @@ func ask(t *testing.T, s *scenario) (*planner.Report, *replay.Trace) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source := planner.FromLane(t.Context(), l.store, waybill.DefaultLane, measured, time.Time{})
+	source := planner.FromLane(t.Context(), l.store, waybill.DefaultLane, measured, time.Time{}, time.Time{})
 	req := planner.Request{Question: source.Question(), Growth: float64(s.growth)}
 	req.Wait = s.goal
 	report, err := planner.Answer(t.Context(), source, req)

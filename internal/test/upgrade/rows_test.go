@@ -69,16 +69,16 @@ func (b *testBundle) rowsOf(columns map[string][]string) map[string][]string {
 	b.Helper()
 	byTable := map[string][]string{}
 	for table, names := range columns {
-		byTable[table] = b.query("SELECT " + strings.Join(names, ", ") + " FROM " + table)
+		if text := "SELECT " + strings.Join(names, ", ") + " FROM " + table; strings.HasSuffix(table, "declaration") {
+			byTable[table] = b.query(text + " WHERE kind <> 'store_id'") // each migration of other tables makes up its own
+		} else {
+			byTable[table] = b.query(text)
+		}
 	}
 	return byTable
 }
 
 func (b *testBundle) allRows() map[string][]string {
 	b.Helper()
-	all := b.rowsOf(b.columns())
-	for table, rows := range all { // tables that were migrated before they got a copy's rows have their own id too
-		all[table] = append([]string(nil), slices.DeleteFunc(rows, func(row string) bool { return strings.Contains(row, "|store_id|") })...)
-	}
-	return all
+	return b.rowsOf(b.columns())
 }

@@ -4,7 +4,6 @@ package staging
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/waybill-go/waybill"
@@ -15,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/feature/unmatched"
+	"github.com/waybill-go/waybill/internal/status/actionlog"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -58,16 +58,15 @@ func renew(ctx context.Context, st store.Store, action ops.Action) error {
 	if err != nil {
 		return err
 	}
-	payload, _ := json.Marshal(map[string]any{ // cannot fail on strings
+	record := map[string]any{
 		"action": "make_staging", "by": stored.CleanText(action.By), "reason": stored.CleanText(action.Reason),
 		"filter": map[string]string{"database": was.Database, "fingerprint": was.Fingerprint},
-	})
+	}
 	return st.Transaction(ctx, "", func(ctx context.Context, _ any, in store.Store) error {
 		if err := identity.Renew(ctx, in.Tables()); err != nil {
 			return err
 		}
-		_, err := in.FireAll(ctx, waybill.Envelope{Event: waybill.Event{Name: read.ActionEvent, Payload: payload}})
-		return err
+		return actionlog.Write(ctx, in, record, "")
 	})
 }
 
