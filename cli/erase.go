@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/status/console"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,6 +30,7 @@ You can't undo this, or retry or replay the events afterwards.
 
 --payload and --correlation-id search all events, however old they are, which can take a while.
 The value has to match exactly. KEY is a field of the payload, or a path such as customer.email.
+In a list, any element can match. If several services have matching events, add --service.
 
 If one of the events is unfinished or has a failed delivery, nothing is erased, and the error
 tells you what to do first. The log of actions gets the events' ids and your reason, but never
@@ -54,6 +59,7 @@ the value that you searched for.`,
 	flags.Func("dedupe-key", "erase the event with this dedupe `key`", once(&request.DedupeKey))
 	flags.Func("correlation-id", "erase the events with this correlation `id`", once(&request.CorrelationID))
 	flags.Func("payload", "erase the events with `KEY=VALUE` in their payload", once(&payload))
+	flags.Func("event-name", "only the matching events with this `name`", once(&request.EventName))
 	flags.BoolVar(&action.DryRun, "dry-run", false, "print which events would be erased, without changing anything")
 	flags.BoolVar(&yes, "yes", false, "don't ask for confirmation")
 	flags.StringVar(&action.Reason, "reason", "", reasonUsage)
@@ -73,17 +79,30 @@ func erase(cmd *cobra.Command, st store.Store, request ops.EraseRequest, action 
 		fmt.Fprintf(cmd.ErrOrStderr(), "couldn't search %s whose payload was already deleted: to erase the headers and errors "+
 			"of such an event, select it by its id, dedupe key or correlation id\n", plural(found.Unsearched, "event", "events"))
 	}
+	if found.OfOthers > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "left out %s of other services: repeat the command with each one's --service\n",
+			plural(found.OfOthers, "matching event", "matching events"))
+	}
+	var lines, names []string
+	for ids := range slices.Chunk(found.Events, console.PageSize) {
+		events, err := st.Events(cmd.Context(), store.EventFilter{IDs: ids, NoPayload: true, Limit: -1})
+		if err != nil {
+			return err
+		}
+		for _, event := range events {
+			name := printable(stored.ShownName(event.Name))
+			lines, names = append(lines, fmt.Sprintf("event %d %s\n", event.ID, name)), append(names, name)
+		}
+	}
 	switch {
 	case len(found.Events) == 0 && request.Events == nil: // a script must not take a mistyped key for an erasure
-		return errors.New("erase: no event matches, or all have been erased: check the spelling with `bridge show`")
+		return errors.New("erase: no event matches, or all have been erased: check the spelling with `bridge show --payload KEY=VALUE`")
 	case action.DryRun:
-		fmt.Fprintf(cmd.OutOrStdout(), "would be erased: %d\n", len(found.Events))
-		for _, id := range found.Events {
-			fmt.Fprintln(cmd.OutOrStdout(), "event", id)
-		}
+		fmt.Fprintf(cmd.OutOrStdout(), "would be erased: %d\n%s", len(found.Events), strings.Join(lines, ""))
 		return nil
 	case len(found.Events) > 0 && !yes && onTerminal(cmd):
-		if err := confirm(cmd, plural(len(found.Events), "event", "events")+" will be erased, which can't be undone"); err != nil {
+		if err := confirm(cmd, plural(len(found.Events), "event", "events")+" named "+
+			phrase.List(slices.Compact(slices.Sorted(slices.Values(names))))+" will be erased, which can't be undone"); err != nil {
 			return err
 		}
 	}

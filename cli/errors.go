@@ -87,7 +87,7 @@ the tasks or messages that had the error.`,
 	})
 	cmd.Flags().Func("since", "only attempts that ended since this `time`, as in 90m, 2d or 06:33 (UTC) (default 1h)",
 		sinceTime(&since))
-	cmd.Flags().Func("until", "only attempts that ended by this `time`", sinceTime(&until))
+	cmd.Flags().Func("until", "only attempts that ended by this `time`", untilTime(&until))
 	cmd.Flags().Func("receiver", "only attempts of this `receiver`", once(&receiver))
 	cmd.Flags().Func("batch", "group the failed deliveries of the batch with this `id` (the newest 10,000)", batchID(&batch))
 	return cmd

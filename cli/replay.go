@@ -22,8 +22,8 @@ func (a *app) replayCommand() *cobra.Command {
 The command goes through all recorded events, or those that you select with ids and flags. If
 you give event ids without --receiver, it replays them for all receivers. It skips events that
 the receiver already has a delivery for, unless you add --new-targets or --reopen, and it never
-changes an unfinished delivery. The failure event of a delivery that has been retried since is
-only replayed if you name it by its id.
+changes an unfinished delivery. The failure event of a delivery that has been retried or
+dismissed since is only replayed if you name it by its id.
 
 A scheduled delivery gets the same due time that it would have had when its event was fired.
 --limit never stops partway through a receiver's targets for one event.
@@ -63,7 +63,7 @@ if it only runs the latest event. Then run this command from the program that de
 	})
 	flags.Func("event-name", "only events with this `name`", once(&asked.EventName))
 	flags.Func("since", "only events recorded since this `time`, as in 90m, 2d or 06:33 (UTC)", sinceTime(&asked.Since))
-	flags.Func("until", "only events recorded by this `time`", sinceTime(&asked.Until))
+	flags.Func("until", "only events recorded by this `time`", untilTime(&asked.Until))
 	addOptionFlags(flags, &asked)
 	r.addFlags(cmd, "deliveries")
 	return cmd
@@ -87,6 +87,9 @@ func replay(cmd *cobra.Command, r *action, asked *console.Change) error {
 	if asked.Reopen && (err == nil || changed > 0) {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s: %d\n%s: %d\n", r.would("added"), changed-did.Reopened, r.would("reopened"), did.Reopened)
 	}
+	if did.Note != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), did.Note)
+	}
 	if err != nil {
 		return err
 	}
@@ -96,7 +99,7 @@ func replay(cmd *cobra.Command, r *action, asked *console.Change) error {
 			return err
 		}
 	}
-	if changed > 0 || asked.Receivers != nil {
+	if changed > 0 || asked.Receivers != nil || did.Note != "" {
 		return nil
 	}
 	if !asked.Reopen {

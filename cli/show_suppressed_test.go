@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
@@ -30,7 +31,9 @@ func TestShowAdvisesNoReplayOfASuppressedEvent(t *testing.T) {
 func TestDashboardOffersNoReplayOfASuppressedEvent(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
-		st, event := db.Open(waybill.NewRegistry("shop")), waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
+		reg := waybill.NewRegistry("shop")
+		reg.Add(waybill.Receiver{Key: "other", Event: "other", Run: func(context.Context, *waybill.Delivery) error { return nil }})
+		st, event := db.Open(reg), waybill.Event{Name: "order.placed", Payload: []byte(`{}`)}
 		site, err := web.New(web.Config{Store: st, Who: owner, Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)

@@ -254,7 +254,7 @@ func TestWrongLook(t *testing.T) {
 			{2, "show delivery one", `the id of delivery "one" is not a number`},
 			{1, "show delivery 1", "there is no delivery 1: correct the id; by default, events are deleted 30 days"},
 			{1, "show event 1", "there is no event 1: correct the id; by default, events are deleted 30 days"},
-			{2, "show event 1 --since 1h", "--since needs --payload"},
+			{2, "show event 1 --since 1h", "--since and --until need --payload"},
 			{2, "show event 1 --payload id=1", "--payload excludes event: remove one"},
 			{2, "show --payload 4711", `--payload "4711": write KEY=VALUE, as in id=4711`},
 		} {

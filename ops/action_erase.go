@@ -9,19 +9,24 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill/internal/base/input"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/erasure"
+	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
-// EraseRequest selects events in one of four ways. A value has to match exactly, including its case.
+// EraseRequest selects events in one of four ways. A value has to match exactly, including its case. A search leaves out the
+// events of other services than the registry's own. If that has none, it refuses matches in several services.
 type EraseRequest struct {
 	Events        []int64
-	DedupeKey     string // of the registry's own service, if it has one
+	DedupeKey     string
 	CorrelationID string
-	// PayloadKey is a field of the payload, or a path such as "customer.email". Write a number's PayloadValue as JSON does.
+	// PayloadKey is a field of the payload, or a path such as "customer.email". In a list, any element can match. Write a
+	// number's PayloadValue as JSON does.
 	PayloadKey, PayloadValue string
+	EventName                string // optional: restricts a search
 }
 
 // Erased is the result of [Erase].
@@ -30,6 +35,7 @@ type Erased struct {
 	// Unsearched is how many events a search by payload couldn't check, because their own Keep has already deleted the
 	// payload. They still have headers or errors, which you can erase by selecting them in another way.
 	Unsearched int
+	OfOthers   int // how many matching events a search has left out, because they belong to other services
 }
 
 // Erase erases the payloads and headers of events, the errors and answers of their deliveries, and the failure events that
@@ -45,16 +51,13 @@ type Erased struct {
 // Erase can't be part of your transaction, whose snapshot could hide an event or a delivery.
 func Erase(ctx context.Context, st store.Store, request EraseRequest, action Action) (erased Erased, err error) {
 	defer wrapError(&err, "erase")
-	leave, err := joinTx(&ctx, &st)
-	defer leave()
-	if err != nil {
-		return erased, err
-	}
-	if st.InTransaction() {
+	if ctx, err = st.LeaveTx(ctx); err != nil {
+		return erased, input.Errorf("a transaction could hide an event or a delivery: %w", err)
+	} else if st.InTransaction() {
 		return erased, input.Errorf("a transaction could hide an event or a delivery: erase outside of it")
 	}
 	found, err := request.find(ctx, st, action.Set)
-	if erased.Unsearched = found.Unsearched; err != nil || action.DryRun {
+	if erased.Unsearched, erased.OfOthers = found.Unsearched, found.OfOthers; err != nil || action.DryRun {
 		return found, err
 	}
 	// Failure events come first, so that their originals can still be selected if the erasure is interrupted.
@@ -105,7 +108,7 @@ func (r EraseRequest) find(ctx context.Context, st store.Store, set *Set) (Erase
 		found.members = append(found.members, member{id: id})
 	}
 	set.fill("erase", found)
-	return Erased{Events: survey.Left, Unsearched: matches.Unsearched}, nil
+	return Erased{Events: survey.Left, Unsearched: matches.Unsearched, OfOthers: matches.OfOthers}, nil
 }
 
 func (r EraseRequest) search() (erasure.Search, error) {
@@ -115,7 +118,7 @@ func (r EraseRequest) search() (erasure.Search, error) {
 		{Field: erasure.Payload, Key: r.PayloadKey, Value: r.PayloadValue},
 	}, func(s erasure.Search) bool { return s.Key+s.Value == "" })
 	switch {
-	case len(r.Events) > 0 && len(searches) == 0:
+	case len(r.Events) > 0 && len(searches) == 0 && r.EventName == "":
 		return erasure.Search{}, nil
 	case r.Events != nil || len(searches) != 1:
 		return erasure.Search{}, input.Errorf("select events in exactly one way: by ids, dedupe key, correlation id or payload")
@@ -124,6 +127,7 @@ func (r EraseRequest) search() (erasure.Search, error) {
 	case !utf8.ValidString(searches[0].Value) || strings.ContainsRune(searches[0].Value, 0):
 		return erasure.Search{}, input.Errorf("the value isn't valid text: correct it")
 	}
+	searches[0].Name = r.EventName
 	return searches[0], nil
 }
 
@@ -134,7 +138,7 @@ func eraseChunk(ctx context.Context, st store.Store, ids []int64, action Action)
 	err = action.transact(ctx, st, func(ctx context.Context, in store.Store) (*recorded, error) {
 		survey, err := erasure.Lock(ctx, in.Tables(), ids)
 		if err == nil {
-			err = inTheWay(ctx, st, survey, erasure.Matches{})
+			err = inTheWay(ctx, in, survey, erasure.Matches{})
 		}
 		switch erased = survey.Left; {
 		case err != nil || len(erased) == 0:
@@ -161,10 +165,11 @@ func inTheWay(ctx context.Context, st store.Store, survey erasure.Survey, matche
 	add := func(ids []int64, one, many, remedy, separator string) {
 		if len(ids) > 0 {
 			list := strings.ReplaceAll(strings.Trim(fmt.Sprint(ids[:min(len(ids), 100)]), "[]"), " ", separator)
-			reasons = append(reasons, input.Errorf("%s%s", words.Count(len(ids), one, many), read.Advise(ctx, st, fmt.Sprintf(remedy, list))))
+			reasons = append(reasons, input.Errorf("%s%s", words.Count(len(ids), one, many), read.Advise(ctx, st, strings.Replace(remedy, "%s`", list+"`", 1))))
 		}
 	}
-	add(survey.Unfinished, "event is", "events are", " unfinished or waiting for a receiver: wait, or run `bridge cancel --event %s`", ",")
+	add(survey.Unfinished, "event is", "events are", " unfinished or waiting for a receiver"+namesOf(ctx, st, survey.Unfinished)+
+		": wait, or give up that work, even if it is a refund, with `bridge cancel --event %s`", ",")
 	add(survey.Failed, "event has", "events have", " a failed delivery, which you couldn't retry afterwards: "+
 		"retry it first, or dismiss it with `bridge cancel --status failed --event %s`", ",")
 	add(matches.Incoming, "incoming row hasn't", "incoming rows haven't", " been fired yet: wait, or run `bridge incoming delete %s`", " ")
@@ -172,4 +177,17 @@ func inTheWay(ctx context.Context, st store.Store, survey erasure.Survey, matche
 		add([]int64{id}, "open batch has", "", " a matching completion event: wait, or run `bridge batches cancel %s`", "")
 	}
 	return errors.Join(reasons...)
+}
+
+// namesOf describes events in an error, as in " (parcel.failed)". A failure event is selected without matching itself.
+func namesOf(ctx context.Context, st store.Store, ids []int64) string {
+	if len(ids) == 0 {
+		return ""
+	}
+	events, _ := st.Events(ctx, store.EventFilter{IDs: ids[:min(len(ids), 100)], NoPayload: true}) // the ids will do
+	var names []string
+	for _, event := range events {
+		names = append(names, strings.ReplaceAll(stored.ShownName(event.Name), "`", "'"))
+	}
+	return " (" + phrase.Brief(phrase.List(read.SortedSet(names))) + ")"
 }

@@ -261,3 +261,32 @@ func TestEraseHasTheArchivedCopyOfATaskDeleted(t *testing.T) {
 		equal(b, "tasks for the Outbox to delete", b.db.Count("pruned_task"), 1)
 	})
 }
+
+func TestAnErasureStaysInItsServiceAndLooksIntoLists(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		open := func(service string) store.Store {
+			reg := waybill.NewRegistry(service)
+			reg.AllowUnmatched("*")
+			return db.Open(reg)
+		}
+		shop, billing, tool := open("shop"), open("billing"), open("")
+		for i, st := range []store.Store{shop, shop, billing} {
+			event := waybill.Event{Name: fmt.Sprint("mail.", i), Payload: []byte(`{"to":[{"mail":["bob","ann"]}]}`)}
+			if _, err := st.FireAll(t.Context(), event); err != nil {
+				t.Fatal(err)
+			}
+		}
+		ann, dry := ops.EraseRequest{PayloadKey: "to.mail", PayloadValue: "ann"}, ops.Action{DryRun: true}
+		if _, err := ops.Erase(t.Context(), tool, ann, dry); !errors.As(err, new(*ops.InputError)) {
+			t.Errorf("without a service, the error is %v", err)
+		}
+		if found, err := ops.Erase(t.Context(), shop, ann, dry); len(found.Events) != 2 || found.OfOthers != 1 || err != nil {
+			t.Errorf("the shop finds %+v: %v", found, err)
+		}
+		ann.EventName = "mail.1"
+		if found, err := ops.Erase(t.Context(), tool, ann, dry); len(found.Events) != 1 || err != nil {
+			t.Errorf("one name finds %+v: %v", found, err)
+		}
+	}, stores.Options{Shared: true})
+}

@@ -804,6 +804,8 @@ components:
               filter:
                   type: object
                   additionalProperties: {}
+              handled:
+                  type: boolean
               lost:
                   type: boolean
               payloads:

@@ -57,7 +57,10 @@ func (*actionList) Selection(a console.Action) string {
 	for _, option := range []struct {
 		isSet bool
 		text  string
-	}{{a.Early, "including scheduled ones"}, {a.Running, "including running ones"}, {a.Lost, "only the runs of lost workers"}} {
+	}{
+		{a.Early, "including scheduled ones"}, {a.Running, "including running ones"}, {a.Lost, "only the runs of lost workers"},
+		{a.Handled, "even if a failure event has fired"},
+	} {
 		if option.isSet {
 			parts = append(parts, option.text)
 		}

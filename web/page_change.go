@@ -132,6 +132,7 @@ func (r *request) change() (any, error) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)
 		defer cancel()
+		r.Request = r.WithContext(ctx) // a double click drops the first request, which has used the token
 	case r.Form.Has("dry_run") && !dryRunParam.of(r):
 		return nil, refuse("a GET is always a dry run: use POST")
 	case a.Set == nil:

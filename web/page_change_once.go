@@ -71,7 +71,7 @@ func (r *request) once(ctx context.Context, do func() (*changeData, error)) (*ch
 }
 
 func (r *request) awaitAnswer(ctx context.Context, form string, filter store.EventFilter) (*changeData, error) {
-	for end := time.Now().Add(answerWait); time.Now().Before(end) && r.Context().Err() == nil; clock.Sleep(r.Context(), answerPoll) {
+	for end := time.Now().Add(answerWait); time.Now().Before(end) && ctx.Err() == nil; clock.Sleep(ctx, answerPoll) {
 		found, err := r.unconcealed.Events(ctx, filter)
 		if err != nil {
 			return nil, fmt.Errorf("this was already confirmed, but its result can't be read: %w", err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"regexp"
 	"strings"
@@ -144,6 +145,26 @@ func TestCancelTakesAFailedDeliveryByItsID(t *testing.T) {
 		b.shows(b.post("oscar", "api/cancel", question.confirmation()), 200, "1 delivery is cancelled")
 		if left := b.deliveries(store.Filter{Status: waybill.Failed}); len(left) != 2 {
 			t.Errorf("%d deliveries are still failed, want 2", len(left))
+		}
+	})
+}
+
+// A browser drops the first request of a double click, although that one has the token.
+func TestAConfirmationGoesOnWhenItsClientHasGone(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.owe()
+		gone, leave := context.WithCancel(b.t.Context())
+		leave()
+		const form = "receiver=crm.remind&q=status:pending&reason=flood&token=1"
+		first := httptest.NewRequestWithContext(gone, http.MethodPost, "/waybill/api/cancel", strings.NewReader(form))
+		first.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		b.send("oscar", first)
+		b.shows(b.post("oscar", "api/cancel", form), 200, `"count":3`)
+		b.shows(b.get("oscar", "actions"), 200, "Undo")
+		b.shows(b.post("oscar", "api/retry", "receiver=crm.remind&q=status:cancelled&all=true&reason=back"), 200, `"count":3`)
+		time.Sleep(time.Minute) // pages are shared for a moment
+		if page := b.get("oscar", "actions"); strings.Contains(page.body, "retry?undo=") {
+			b.t.Error("the log offers an undo that has nothing left to do")
 		}
 	})
 }

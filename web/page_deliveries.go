@@ -97,7 +97,7 @@ func (r *request) list(search string) (any, error) {
 		return r.findID(q.id, page)
 	case q.plain != "":
 		return r.findWord(q, page)
-	case q.Events != nil && q.found.Events == nil && reflect.DeepEqual(q.Filter, store.Filter{Events: q.Events}):
+	case len(q.Events) == 1 && q.found.Events == nil && reflect.DeepEqual(q.Filter, store.Filter{Events: q.Events}):
 		return redirect(fmt.Sprintf("event/%d", q.Events[0])), nil
 	case q.search != nil:
 		return r.findValue(q, page)

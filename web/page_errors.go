@@ -45,7 +45,7 @@ func failures(r *request) (any, error) {
 		return nil, err
 	}
 	e := &errorsData{At: now, Receiver: r.FormValue("receiver"), Errors: []ops.Cause{}}
-	if e.Until, err = r.time("until", now, time.Time{}); err != nil {
+	if e.Until, err = r.until(now); err != nil {
 		return nil, err
 	}
 	if e.Since, err = r.since(now, cmp.Or(e.Until, now).Add(-time.Hour)); err != nil {

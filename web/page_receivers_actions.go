@@ -51,7 +51,7 @@ func (r *request) askedReplay(ctx context.Context) (asked command.Action, err er
 		asked.Since, err = r.since(now, time.Time{})
 	}
 	if err == nil {
-		asked.Until, err = r.time("until", now, time.Time{})
+		asked.Until, err = r.until(now)
 	}
 	return asked, cmp.Or(err, r.checkLane(r.FormValue("receiver")))
 }
@@ -73,7 +73,7 @@ func replay(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if asked.Reopen {
 		text += ", and " + counted(a, did.Reopened, "finished one", "finished ones") + " sent again"
 	}
-	return changeData{Count: did.Count, Added: added, Reopened: did.Reopened, Text: text + earlyText(a, asked.Early)}, err
+	return changeData{Count: did.Count, Note: did.Note, Added: added, Reopened: did.Reopened, Text: text + earlyText(a, asked.Early)}, err
 }
 
 // pause begins or ends the pause of a lane, a receiver or a key.

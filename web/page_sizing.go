@@ -108,7 +108,7 @@ func lane(r *request) (any, error) {
 		return nil, err
 	}
 	since, badSince := r.since(running.Now, time.Time{})
-	until, badUntil := r.time("until", running.Now, time.Time{})
+	until, badUntil := r.until(running.Now)
 	lane := r.judge(r.PathValue("lane"), running, since, until)
 	r.shareTraffic(lane)
 	err = r.plan(lane, r.asksForReplay(), cmp.Or(badSince, badUntil))

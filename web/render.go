@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -196,7 +197,11 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		Action: r.view.action, Installation: r.installation, traceURL: r.TraceURL, Ignored: r.ignored,
 		Refresh: r.Method == http.MethodGet && r.view.action == nil, // an action has fields to fill in
 	}
-	p.replayable = sync.OnceValues(func() (func(string) bool, error) { return console.Replayable(r.Context(), r.Config.Store) })
+	p.replayable = sync.OnceValues(func() (func(string) bool, error) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout) // that one has ended with the answer
+		defer cancel()
+		return console.Replayable(ctx, r.Config.Store)
+	})
 	p.OfStore, p.Nouns = r.nounsFor(""), r.nounsOf(data)
 	if p.Action != nil {
 		path, query := r.pageBefore()
@@ -208,7 +213,7 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		name = "error"
 		p.Error = errorText(err.Error(), r.typed())
 		p.Status = status
-		p.Refresh = status >= 500
+		p.Refresh = status >= 500 && r.Method == http.MethodGet
 	} else if form, ok := data.(interface{ status() int }); ok {
 		status = form.status()
 	}

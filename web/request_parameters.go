@@ -166,15 +166,19 @@ func (r *request) readParameter(p parameter, text string) error {
 
 // since reads the parameter since, by the clock of the database.
 func (r *request) since(now, otherwise time.Time) (time.Time, error) {
-	return r.time("since", now, otherwise)
+	return r.time("since", parse.Since, now, otherwise)
 }
 
-func (r *request) time(name string, now, otherwise time.Time) (time.Time, error) {
+func (r *request) until(now time.Time) (time.Time, error) {
+	return r.time("until", parse.Until, now, time.Time{})
+}
+
+func (r *request) time(name string, read func(string, time.Time) (time.Time, error), now, otherwise time.Time) (time.Time, error) {
 	text := r.FormValue(name)
 	if text == "" {
 		return otherwise, nil
 	}
-	at, err := parse.Since(text, now)
+	at, err := read(text, now)
 	if err != nil {
 		return at, invalid(name, text, err)
 	}

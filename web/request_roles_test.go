@@ -88,7 +88,7 @@ func TestActionsAreRecorded(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		want := []map[string]any{
-			{"action": "retry", "by": "oscar", "reason": "retry now", "deliveries": 1.0},
+			{"action": "retry", "by": "oscar", "reason": "retry now", "deliveries": 1.0, "handled": true},
 			{"action": "pause", "by": "oscar", "reason": "down"},
 			{"action": "resume", "by": "oscar", "reason": "up"},
 			{"action": "retry", "by": "oscar", "reason": "up", "deliveries": 2.0},

@@ -39,6 +39,7 @@ type Search struct {
 	Field Field
 	Key   string // in the Payload, as in "customer.email"
 	Value string
+	Name  string // of the events, or empty for all
 }
 
 // Matches is the result of a Search.
@@ -46,6 +47,7 @@ type Matches struct {
 	Events            []int64
 	Incoming, Batches []int64 // rows whose event would match, but hasn't been fired yet
 	Unsearched        int     // events that have lost their payload, but still have something to erase
+	OfOthers          int     // matching events that aren't in Events, because they belong to other services
 }
 
 // Run reads the events last, so that it can't miss one that is fired meanwhile.
@@ -68,7 +70,47 @@ func (s Search) Run(ctx context.Context, st store.Store) (m Matches, err error) 
 	default:
 		m.Events, err = s.in(ctx, db, "event", s.Field, s.matches, nil)
 	}
-	return m, err
+	if err != nil {
+		return m, err
+	}
+	return m, s.restrict(ctx, st, &m)
+}
+
+// restrict leaves the events that have the search's name, and belong to the program's own service or to none. The same value
+// can mean someone else in another service, which may also have to keep its events.
+func (s Search) restrict(ctx context.Context, st store.Store, m *Matches) error {
+	records, err := owners.Read(ctx, st.Tables())
+	if err != nil {
+		return err
+	}
+	type event struct {
+		id            int64
+		name, service string
+	}
+	read := func(r scan.Row, e *event) error { return r.Scan(&e.id, &e.name, &e.service) }
+	own, all := st.Info().Registry.Service(), m.Events
+	chosen := own
+	m.Events = nil
+	for ids := range slices.Chunk(all, idsAtOnce) {
+		events, err := sqldb.Find(ctx, st.Tables(), "read the events' services", read, feature.SQL(st.Tables()).names, named.Args{"ids": ids})
+		if err != nil {
+			return err
+		}
+		for _, e := range events {
+			if s.Name != "" && e.name != s.Name {
+				continue
+			}
+			switch chosen = cmp.Or(chosen, e.service); {
+			case e.service == "" || records.Same(e.service, chosen):
+				m.Events = append(m.Events, e.id)
+			case own == "":
+				return input.Errorf("both %s and %s have matching events: erase them one service at a time, with --service", chosen, e.service)
+			default:
+				m.OfOthers++
+			}
+		}
+	}
+	return nil
 }
 
 // in returns the rows of a table whose column matches. It also counts the events without a payload if unsearched is set.
@@ -119,7 +161,7 @@ func (s Search) matches(text []byte) bool {
 	var failure struct {
 		Quoted json.RawMessage `json:"event_payload"`
 	}
-	return jsonvalue.Has(text, strings.Split(s.Key, "."), s.Value) ||
+	return has(text, strings.Split(s.Key, "."), s.Value) ||
 		(json.Unmarshal(text, &failure) == nil && failure.Quoted != nil && s.matches(failure.Quoted))
 }
 
@@ -131,23 +173,28 @@ func (s Search) matchesCompletion(text []byte) bool {
 	return s.matches([]byte(value))
 }
 
-// withDedupeKey returns the event of the program's own service, because another one can use the same key for someone else.
+// withDedupeKey returns the events of all services, each of which stores the key in its own way.
 func withDedupeKey(ctx context.Context, st store.Store, key string) (events []int64, err error) {
 	records, err := owners.Read(ctx, st.Tables())
 	if err != nil {
 		return nil, err
 	}
 	uses, err := records.UsesOf(ctx, st.Tables(), key)
-	service := st.Info().Registry.Service()
-	if len(uses) > 1 && service == "" {
-		return nil, input.Errorf("both %s and %s have an event with that dedupe key: name the service with --service",
-			uses[0].Service, uses[1].Service)
-	}
-	isOthers := func(use owners.KeyUse) bool {
-		return service != "" && use.Service != "" && !records.Same(use.Service, service)
-	}
-	for _, use := range slices.DeleteFunc(uses, isOthers) {
+	for _, use := range uses {
 		events = append(events, use.Event)
 	}
 	return events, err
+}
+
+// has is jsonvalue.Has, but it also looks at each element of a list that the path goes through or ends at.
+func has(payload json.RawMessage, path []string, value string) bool {
+	var list []json.RawMessage
+	var object map[string]json.RawMessage
+	switch {
+	case jsonvalue.Has(payload, path, value):
+		return true
+	case json.Unmarshal(payload, &list) == nil:
+		return slices.ContainsFunc(list, func(element json.RawMessage) bool { return has(element, path, value) })
+	}
+	return len(path) > 0 && json.Unmarshal(payload, &object) == nil && has(object[path[0]], path[1:], value)
 }

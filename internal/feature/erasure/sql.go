@@ -18,6 +18,7 @@ type statements struct {
 	// The others are for the events @ids.
 	states                           string // returns the id, and whether it belongs in Left, Unfinished and Failed of a Survey
 	failureEvents                    string
+	names                            string // returns the id, the name and the service
 	lock, eraseEvents, eraseAttempts sqldb.Operation
 }
 
@@ -42,11 +43,11 @@ const (
 
 func statementsFor(d dialect) *statements {
 	// With EXISTS, a planner could read a whole table first.
-	has := func(table, condition string) string {
+	exists := func(table, condition string) string {
 		return `((SELECT 1 FROM ` + table + ` WHERE ` + condition + ` LIMIT 1) IS NOT NULL)`
 	}
 	events := ` FROM ` + d.prefix + `event AS e WHERE name <> '` + stored.ActionEvent + `' AND `
-	isLeft := `(payload IS NOT NULL OR headers IS NOT NULL OR ` + has(d.history, `event_id = e.id AND `+hasText) + `)`
+	isLeft := `(payload IS NOT NULL OR headers IS NOT NULL OR ` + exists(d.history, `event_id = e.id AND `+hasText) + `)`
 	inStep := `id > @after` + d.bigint + ` AND id <= @until` + d.bigint
 	return &statements{
 		endOfStep: func(table string) string {
@@ -59,11 +60,12 @@ func statementsFor(d dialect) *statements {
 		},
 		unsearched: `SELECT count(*)` + events + inStep + ` AND payload IS NULL AND ` + isLeft,
 
-		states: `SELECT id, ` + isLeft + `, ` + has(d.deliveries, `event_id = e.id`) + `, ` + has(d.history, `event_id = e.id AND `+d.isFailed) +
+		states: `SELECT id, ` + isLeft + `, ` + exists(d.deliveries, `event_id = e.id`) + `, ` + exists(d.history, `event_id = e.id AND `+d.isFailed) +
 			events + `id ` + d.inIDs,
 		failureEvents: `SELECT id` + events + `causation_id ` + d.inIDs + ` AND id > causation_id
-   AND ` + has(d.history, `event_id = e.causation_id AND failure_event = e.name`),
-		lock: d.lock, eraseEvents: d.eraseEvents, eraseAttempts: d.eraseAttempts,
+   AND ` + exists(d.history, `event_id = e.causation_id AND failure_event = e.name`),
+		names: `SELECT id, name, COALESCE(service, '')` + events + `id ` + d.inIDs,
+		lock:  d.lock, eraseEvents: d.eraseEvents, eraseAttempts: d.eraseAttempts,
 	}
 }
 

@@ -2,7 +2,9 @@ package failure
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/waybill-go/waybill"
@@ -13,47 +15,66 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-// reported is a failure event with a failed row of the history that it can stand for.
+// reported is a failure event, with what the history says about its delivery.
 type reported struct {
-	event         int64
-	name          string
-	row, delivery int64
-	isUnreceived  bool
+	name            string
+	cause, delivery int64
+	failures        int
+	isFailed        bool // now: nobody has retried or dismissed it
+	isUnreceived    bool
+	rows            []int64 // that can say so; a dismissal copies the error
 }
 
-// reportedTo returns the failure events among some events that a receiver asks for.
-func reportedTo(ctx context.Context, in store.Store, receiver *waybill.Receiver, events []int64) ([]reported, error) {
+// reportedTo returns the failure events among some events that a receiver asks for, by their ids.
+func reportedTo(ctx context.Context, in store.Store, receiver *waybill.Receiver, events []int64) (map[int64]reported, error) {
 	texts := feature.SQL(in.Tables())
 	if texts == nil || len(events) == 0 {
 		return nil, nil
 	}
-	read := func(r scan.Row, f *reported) error {
-		return r.Scan(&f.event, &f.name, &f.row, &f.delivery, &f.isUnreceived)
+	type row struct {
+		reported
+		event, id int64
+		outcome   string
+		isCurrent bool
 	}
-	all, err := sqldb.Find(ctx, in.Tables(), "look for replayed failure events", read, texts.replayed, named.Args{"ids": events})
-	return slices.DeleteFunc(all, func(f reported) bool { return !asksFor(eventsOf(receiver), f.name) }), err
+	read := func(r scan.Row, h *row) error {
+		return r.Scan(&h.event, &h.name, &h.cause, &h.delivery, &h.id, &h.outcome, &h.isCurrent, &h.isUnreceived)
+	}
+	rows, err := sqldb.Find(ctx, in.Tables(), "look for replayed failure events", read, texts.replayed, named.Args{"ids": events})
+	all := map[int64]reported{}
+	for _, h := range rows {
+		f, failed := all[h.event], h.outcome == string(waybill.Failed)
+		f.name, f.cause, f.delivery = h.name, h.cause, h.delivery
+		if failed {
+			f.failures, f.isFailed, f.isUnreceived = f.failures+1, f.isFailed || h.isCurrent, f.isUnreceived || h.isUnreceived
+		}
+		if h.isUnreceived || !failed {
+			f.rows = append(f.rows, h.id)
+		}
+		all[h.event] = f
+	}
+	maps.DeleteFunc(all, func(_ int64, f reported) bool { return f.failures == 0 || !asksFor(eventsOf(receiver), f.name) })
+	return all, err
 }
 
-// WithoutOutdated removes the failure events of deliveries that have been retried, and haven't failed again. A replay of
-// those would refund an order that has been shipped since.
-func WithoutOutdated(ctx context.Context, in store.Store, receiver *waybill.Receiver, events []int64) ([]int64, error) {
+// Outdated returns the failure events among some events whose failure has been retried or dismissed since. A replay of those
+// would refund an order that has been shipped, or that somebody has refunded by hand.
+func Outdated(ctx context.Context, in store.Store, receiver *waybill.Receiver, events []int64) (map[int64]bool, error) {
 	failures, err := reportedTo(ctx, in, receiver, events)
-	if len(failures) == 0 {
-		return events, err
+	outdated := map[int64]bool{}
+	for id, f := range failures {
+		if outdated[id] = !f.isFailed; f.isFailed && f.failures > 1 { // only the last one counts
+			later, err := in.Events(ctx, store.EventFilter{Name: f.name, CausationID: f.cause, After: id, Limit: -1})
+			if err != nil {
+				return nil, err
+			}
+			outdated[id] = slices.ContainsFunc(later, func(event *waybill.Event) bool {
+				var failure waybill.Failure
+				return json.Unmarshal(event.Payload, &failure) == nil && failure.DeliveryID == f.delivery
+			})
+		}
 	}
-	filter := store.Filter{Limit: -1}
-	for _, f := range failures {
-		filter.IDs = append(filter.IDs, f.delivery)
-	}
-	deliveries, err := in.Deliveries(ctx, filter)
-	retried, outdated := map[int64]bool{}, map[int64]bool{}
-	for _, d := range deliveries {
-		retried[d.ID] = d.Status != waybill.Failed && d.Status != waybill.Cancelled
-	}
-	for _, f := range failures {
-		outdated[f.event] = retried[f.delivery]
-	}
-	return slices.DeleteFunc(slices.Clone(events), func(id int64) bool { return outdated[id] }), err
+	return outdated, err
 }
 
 // NoteReplayed follows a replay of events, in its transaction. If one of them is a failure event that no receiver had got,
@@ -63,7 +84,7 @@ func NoteReplayed(ctx context.Context, in store.Store, receiver *waybill.Receive
 	var rows []int64
 	for _, f := range failures {
 		if f.isUnreceived {
-			rows = append(rows, f.row)
+			rows = append(rows, f.rows...)
 		}
 	}
 	if err != nil || len(rows) == 0 {

@@ -22,7 +22,13 @@ func TestAReplayLeavesOutTheFailureEventOfARetriedDelivery(t *testing.T) {
 		time.Sleep(time.Second)
 		stop()
 		failed := b.wantShipments(waybill.Failed, 3) // the newest first
-		_, _, err := ops.Retry(t.Context(), b.store, store.Filter{IDs: []int64{failed[2].ID}}, byAnn)
+		_, _, err := ops.Retry(t.Context(), b.store, store.Filter{IDs: []int64{failed[0].ID}}, byAnn)
+		b.must(err)
+		stop = b.serve(b.store) // it fails again
+		time.Sleep(10 * time.Second)
+		stop()
+		b.wantShipments(waybill.Failed, 3)
+		_, _, err = ops.Retry(t.Context(), b.store, store.Filter{IDs: []int64{failed[2].ID}}, byAnn)
 		b.must(err)
 		_, _, err = ops.Cancel(t.Context(), b.store, store.Filter{IDs: []int64{failed[1].ID}, Status: waybill.Failed}, byAnn)
 		b.must(err)
@@ -32,8 +38,8 @@ func TestAReplayLeavesOutTheFailureEventOfARetriedDelivery(t *testing.T) {
 		later.declareRefund(nil)
 		later.open()
 		did, err := ops.ReplayAll(t.Context(), later.store, ops.ReplayRequest{Events: store.EventFilter{Name: "parcel.failed"}}, byAnn)
-		if did.Added != 2 || err != nil {
-			t.Errorf("replayed %d failure events, want 2: %v", did.Added, err)
+		if did.Added != 1 || did.Outdated != 3 || err != nil {
+			t.Errorf("replayed %+v, want only the last failure event of the delivery that is still failed: %v", did, err)
 		}
 		var named store.EventFilter
 		events, err := later.store.Events(t.Context(), store.EventFilter{Name: "parcel.failed"})
@@ -41,8 +47,12 @@ func TestAReplayLeavesOutTheFailureEventOfARetriedDelivery(t *testing.T) {
 		for _, event := range events {
 			named.IDs = append(named.IDs, event.ID)
 		}
-		if n, err := ops.Replay(t.Context(), later.store, "parcel.refund", named, byAnn); n != 1 || err != nil {
-			t.Errorf("replayed %d failure events by their ids, want the remaining one: %v", n, err)
+		if n, err := ops.Replay(t.Context(), later.store, "parcel.refund", named, byAnn); n != 3 || err != nil {
+			t.Errorf("replayed %d failure events by their ids, want the other 3: %v", n, err)
+		}
+		dismissed := store.Filter{Receiver: "parcel.ship", Status: waybill.Cancelled}
+		if retried, handled, err := ops.Retry(t.Context(), later.store, dismissed, byAnn); retried != 0 || handled != 1 || err != nil {
+			t.Errorf("after its refund, a retry has shipped %d dismissed orders and left out %d: %v", retried, handled, err)
 		}
 	}, stores.Options{Shared: true})
 }

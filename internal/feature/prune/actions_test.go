@@ -1,6 +1,7 @@
 package prune_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -110,5 +111,22 @@ func TestThePrunesRecordHasTheTimesThatApplied(t *testing.T) {
 		if len(records) != 1 || !strings.Contains(string(records[0].Payload), `"no service: 365d, billing: 365d, shop: 5d"`) {
 			s.Errorf("the log has %v, %v", records, err)
 		}
+	})
+}
+
+func TestAProgramsRoutineWorkDoesNotStayForAYear(t *testing.T) {
+	eachShared(t, func(s shared) {
+		st := s.open("shop", 0)
+		s.wantError("<nil>", st.Transaction(s.Context(), "", func(ctx context.Context, _ any, in store.Store) error {
+			_, err := ops.DismissUnmatched(ctx, in, "audit.read", true, ops.Action{By: "shop"})
+			return err
+		}))
+		s.act(st, 1)
+		time.Sleep(29 * day)
+		s.once(st)
+		s.wantRecords("after 29 days", 2)
+		time.Sleep(2 * day)
+		s.once(st)
+		s.wantRecords("after 31 days", 1)
 	})
 }

@@ -45,7 +45,11 @@ type dialect struct {
 
 const isAction = `name = '` + stored.ActionEvent + `'`
 
-var yearInSeconds = strconv.Itoa(int(ActionsKept / time.Second))
+var (
+	yearInSeconds = strconv.Itoa(int(ActionsKept / time.Second))
+	// hasYear leaves out the records of a program's routine work, which have a shorter Keep.
+	hasYear = `COALESCE(keep_seconds, ` + yearInSeconds + `) >= ` + yearInSeconds
+)
 
 func statementsFor(d dialect) *statements {
 	historyOf := d.history + ` WHERE event_id = e.id`
@@ -55,7 +59,7 @@ SELECT id, COALESCE(service, ''),
        keep_seconds IS NULL AND ((SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + `
             GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL
          OR ` + d.isUnmatched + `),
-       ` + isAction + `,
+       ` + isAction + ` AND ` + hasYear + `,
        COALESCE((SELECT max(ended_at) FROM ` + historyOf + `), recorded_at)
   FROM ` + d.prefix + `event AS e WHERE id `
 	undelivered := d.prefix + `event AS f
@@ -87,7 +91,7 @@ SELECT h.id
 		reopen:         `UPDATE ` + d.prefix + `history SET failure_unreceived = NULL WHERE id ` + d.inIDs,
 		endsOfFailures: [2]string{end(`ASC`), end(`DESC`)},
 
-		actionsAmong: `SELECT id, recorded_at > ` + d.yearAgo + ` FROM ` + d.events + ` WHERE id ` + d.inIDs + ` AND ` + isAction,
+		actionsAmong: `SELECT id, recorded_at > ` + d.yearAgo + ` AND ` + hasYear + ` FROM ` + d.events + ` WHERE id ` + d.inIDs + ` AND ` + isAction,
 		correctKeep: `
 UPDATE ` + d.events + ` SET keep_seconds = CASE WHEN recorded_at > ` + d.yearAgo + ` THEN ` + yearInSeconds + ` END WHERE id ` + d.inIDs,
 	}

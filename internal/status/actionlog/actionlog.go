@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -16,6 +17,16 @@ import (
 // Write adds a record, in the transaction of its change. The record's first field has to be "action", because Find only
 // looks there. label is the event's dedupe key, and can be empty.
 func Write(ctx context.Context, in store.Store, record any, label string) error {
+	return write(ctx, in, record, label, prune.ActionsKept)
+}
+
+// WriteRoutine is Write for a change that is part of a program's own transaction, such as the cancel of a reminder when an
+// invoice is paid. There can be one for each request, so a year of those would bury what operators have done.
+func WriteRoutine(ctx context.Context, in store.Store, record any, label string) error {
+	return write(ctx, in, record, label, store.DefaultKeep)
+}
+
+func write(ctx context.Context, in store.Store, record any, label string, keep time.Duration) error {
 	payload, err := json.Marshal(record)
 	if err == nil {
 		reg := in.Info().Registry
@@ -23,7 +34,7 @@ func Write(ctx context.Context, in store.Store, record any, label string) error 
 		recorded := owners.Of(in.Tables()).Records().RetentionOf(stored.ActionEvent, reg.Service())
 		_, err = in.FireAll(ctx, waybill.Envelope{
 			Event:     waybill.Event{Name: stored.ActionEvent, Payload: payload},
-			DedupeKey: label, Keep: max(prune.ActionsKept, declared.Keep, recorded.Keep),
+			DedupeKey: label, Keep: max(keep, declared.Keep, recorded.Keep),
 		})
 	}
 	if err != nil {

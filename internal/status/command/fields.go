@@ -45,9 +45,9 @@ var Fields = []Field{
 		func(a *Action) *string { return &a.Own.CorrelationID }),
 	textField("message-id", "only deliveries of the RabbitMQ messages with this `id`", func(a *Action) *string { return &a.Own.MessageID }),
 	timeField("since", "only deliveries that finished, or if unfinished became due, since this `time`, as in 90m, 2d or 06:33 (UTC)",
-		func(a *Action) *time.Time { return &a.Since }),
+		parse.Since, func(a *Action) *time.Time { return &a.Since }),
 	timeField("until", "only deliveries that finished, or if unfinished became due, by this `time`",
-		func(a *Action) *time.Time { return &a.Until }),
+		parse.Until, func(a *Action) *time.Time { return &a.Until }),
 }
 
 // Option is a flag of some commands, and a parameter of their pages and of the API.
@@ -123,9 +123,9 @@ func textField(name, usage string, in func(*Action) *string) Field {
 	return Field{name, usage, set, func(a *Action) string { return *in(a) }}
 }
 
-func timeField(name, usage string, in func(*Action) *time.Time) Field {
+func timeField(name, usage string, read func(string, time.Time) (time.Time, error), in func(*Action) *time.Time) Field {
 	set := func(a *Action, text string, now time.Time) (err error) {
-		*in(a), err = parse.Since(text, now)
+		*in(a), err = read(text, now)
 		return err
 	}
 	return Field{name, usage, set, func(a *Action) string {

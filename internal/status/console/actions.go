@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/status/actionlog"
 	"github.com/waybill-go/waybill/store"
 )
@@ -26,6 +27,7 @@ type Action struct {
 	Early      bool                       `json:"early,omitempty"`
 	Running    bool                       `json:"running,omitempty"`
 	Lost       bool                       `json:"lost,omitempty"`
+	Handled    bool                       `json:"handled,omitempty"`
 	Undo       string                     `json:"undo,omitempty"` // the id of a cancel that can be undone
 }
 
@@ -46,7 +48,12 @@ func Actions(ctx context.Context, st store.Store, only string, before int64) (al
 		_ = json.Unmarshal(record.Payload, &did) // it reads what it can
 		did.Event, did.At = record.ID, record.RecordedAt
 		if did.Cancelled != nil && IsCancelID(record.CorrelationID) {
-			did.Undo = record.CorrelationID
+			left := store.Filter{IDs: did.Cancelled, Status: waybill.Cancelled, Retriable: true} // not pruned, erased or retried
+			if n, err := st.Matching(ctx, store.CountRequest{Filter: left, UpTo: 1}); err != nil {
+				return nil, 0, err
+			} else if n > 0 {
+				did.Undo = record.CorrelationID
+			}
 		}
 		all = append(all, did.Action)
 	}

@@ -27,10 +27,11 @@ type Change struct {
 
 // Result says what an action has changed, or would change in a dry run.
 type Result struct {
-	Count    int // deliveries, or the events of a dismissal
-	Reopened int // how many of a replay's deliveries had finished before
-	Busy     int // deliveries that a cancel has found running
-	Handled  int // deliveries that a retry has left out, because their failure event has fired
+	Count    int    // deliveries, or the events of a dismissal
+	Reopened int    // how many of a replay's deliveries had finished before
+	Busy     int    // deliveries that a cancel has found running
+	Handled  int    // deliveries that a retry has left out, because their failure event has fired
+	Note     string // what a replay has left out
 
 	Undo     string // the id of a cancel
 	Undoable int    // how many of its deliveries an undo would bring back
@@ -83,7 +84,11 @@ func (c *Change) Apply(ctx context.Context, how ops.Action) (did Result, err err
 		events := store.EventFilter{IDs: c.Events, Name: c.EventName, Since: c.Since, Until: c.Until, Limit: c.Limit}
 		request := ops.ReplayRequest{Receivers: c.Receivers, Events: events, NewTargets: c.NewTargets, Reopen: c.Reopen}
 		replayed, err := ops.ReplayAll(ctx, c.Store, request, how)
-		return Result{Count: replayed.Added + replayed.Reopened, Reopened: replayed.Reopened}, err
+		if did.Count, did.Reopened = replayed.Added+replayed.Reopened, replayed.Reopened; replayed.Outdated > 0 {
+			did.Note = words.Count(replayed.Outdated, "failure event is left out, because its failure has", "failure events are left out, because their failures have") +
+				" been retried or dismissed since: to replay one anyway, name it by its id"
+		}
+		return did, err
 	case command.ToDismiss:
 		did.Count, err = c.dismiss(ctx, how)
 	case command.ToPause:

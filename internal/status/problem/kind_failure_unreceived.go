@@ -23,8 +23,9 @@ var failureUnreceivedKind = definition{
 	Reads:     unreceivedEvents,
 	Reporters: []reporter{unreceived},
 	Remedy: func(f Finding) Remedy {
-		const advice = "Fix the cause, then retry the deliveries. Any that fail again will fire the failure event:"
-		return do(f.say(advice), command.Retry(unreceivedOf(f, ""))).or(command.Dismiss(unreceivedOf(f, "")))
+		const advice = "If you have added the failure event's receiver since then, you can replay the event for it. " +
+			"Otherwise, fix the cause, then retry the deliveries. Any that fail again will fire the failure event:"
+		return do(advice, command.Retry(unreceivedOf(f, ""))).or(command.Dismiss(unreceivedOf(f, "")))
 	},
 	Links: func(f Finding) []command.Button {
 		return linkTo(f.say("Show the deliveries"), command.List(unreceivedOf(f, waybill.Failed)).Path())

@@ -90,6 +90,9 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 		f.Remedy = do(otherServices(u, o)+"If the name is wrong, fire the events again with the right one and run `"+dismiss.String()+"`. "+
 			"If this event doesn't need a receiver, add --always to that command, or declare it with AllowUnmatched. Otherwise, "+deploy,
 			replay).or(dismiss)
+		if len(u.Known.Receivers(o.Name, o.Service)) == 0 { // a button would have nothing to replay for
+			f.Remedy.Steps = nil
+		}
 	case unmatched.Missed:
 		f.Receivers = []string{s.Renames.Current(o.Receiver)}
 		f.What = fmt.Sprintf("%s missed %s since %s", f.Receivers[0], events, since)

@@ -30,7 +30,7 @@ func OverPause(subject string, earlier flow.Pause, now time.Time, length time.Du
 	case replace, !isOpen && (length == 0 || now.Add(length).After(earlier.Until)):
 		return Earlier{Warnings: []string{"this replaces an earlier pause: " + text}}
 	}
-	return Earlier{Stays: true, Text: text + "; that pause lasts at least as long, so it stays unless you use the option replace"}
+	return Earlier{Stays: true, Text: text + "; that pause lasts at least as long, so it stays unless you choose to replace it (--replace)"}
 }
 
 // EarlierPause is OverPause for a lane or a receiver.

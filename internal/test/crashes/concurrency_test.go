@@ -51,7 +51,7 @@ func TestTheStatusNamesASuspectThatIsSetAside(t *testing.T) {
 			b.check(err)
 			text := advice.Plain(fmt.Sprintf("%+v", report.Problems))
 			// A cancel is only advised if the crashed workers have finished other videos.
-			if !strings.Contains(text, evidence) || (before > 0 && !strings.Contains(text, fmt.Sprint("bridge --namespace waybill cancel delivery ", before+1))) {
+			if !strings.Contains(text, evidence) || (before > 0 && !strings.Contains(text, fmt.Sprint("bridge --namespace waybill cancel --running delivery ", before+1))) {
 				b.Errorf("the problems are %s", text)
 			}
 		})

@@ -92,7 +92,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		_, _, err := ops.Retry(b.ctx, b.store, store.Filter{}, ops.Action{Lost: true})
 		b.check(err)
 		b.pass(20 * time.Second)
-		b.wantProblem("isolated", "video has 5 deliveries", "bridge --namespace waybill retry --now --receiver video")
+		b.wantProblem("isolated", "video has 5 deliveries", "bridge --namespace waybill retry --now --status pending --receiver video")
 		_, _, err = ops.Retry(b.ctx, b.store, store.Filter{Receiver: "video"}, ops.Action{Waiting: true})
 		b.check(err)
 		b.wantNoProblem("isolated")

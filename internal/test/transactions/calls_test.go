@@ -236,6 +236,11 @@ var commitsAlone = map[string]func(s *shop) step{
 			return s.messages.PublishNow(ctx, "", "mails", false, false, rabbit.Publishing{})
 		}
 	},
+	"ops.Erase": func(s *shop) step {
+		return func(ctx context.Context) error {
+			return errOf(ops.Erase(ctx, s.store, ops.EraseRequest{DedupeKey: "ann"}, byAnn))
+		}
+	},
 	"ops.Attempt": func(s *shop) step {
 		found, err := s.store.Deliveries(s.Context(), s.cancelled())
 		s.must(err)
@@ -252,7 +257,7 @@ var commitsAlone = map[string]func(s *shop) step{
 // notWrites matches the other calls with a context.
 var notWrites = regexp.MustCompile(`^(` + strings.Join([]string{
 	// These only read, or look into the context.
-	`ops\.(Backoffs|BatchErrors|Batches|Delivery|DueTimes|Errors|Event|Failed\w+|Find\w+|InspectBatch|Lanes|LastSuccesses|Leftovers)`,
+	`ops\.(Backoffs|BatchErrors|Batches|Delivery|DueTimes|Errors\w*|Event|Failed\w+|Find\w+|InspectBatch|Lanes|LastSuccesses|Leftovers)`,
 	`ops\.(Limits|List\w*|Measure\w*|NotReplayed|Oldest|Paused|RelayRuns|Report\.Running|Reported|Running|Schedules|Status|Subscriptions)`,
 	`batch\.Failures`, `schedule\.Get`, `\w+\.\w*From`, `\w+\.(\w+\.)?Check`,
 	`waybill\.(Except|Registry\.Plan|Suppress|WithCorrelation|WithTx)`,
@@ -408,9 +413,7 @@ func (s *shop) undelivered() store.EventFilter {
 	return store.EventFilter{IDs: ids}
 }
 
-// old leaves two events, because a prune records one of its own, and only the counts are compared.
 func (s *shop) old() {
-	s.undelivered()
 	s.undelivered()
 	time.Sleep(time.Minute)
 }

@@ -231,7 +231,7 @@ func (s *shop) run(st store.Store, length time.Duration) {
 func (s *shop) contents() (text string) {
 	for _, table := range []string{
 		"event", "delivery", "history", "pause", "flow", "batch", "batch_member", "schedule", "schedule_key", "incoming", "missed",
-		"unmatched", "old_name",
+		"unmatched", "old_name", "event WHERE name = 'waybill.action'", // a prune can record as many events as it deletes
 	} {
 		text += fmt.Sprintf("%s: %d, ", table, s.database.Count(table))
 	}

@@ -120,3 +120,13 @@ func Since(text string, now time.Time) (time.Time, error) {
 	}
 	return now.Add(-length).UTC(), nil
 }
+
+// Until is Since for the end of a period. It refuses a time of day that hasn't come yet, which can mean yesterday or today.
+func Until(text string, now time.Time) (time.Time, error) {
+	at, err := Since(text, now)
+	if date, _, _ := cutTimeOfDay(words(text)); err == nil && date == "" && at.Before(now.UTC().Truncate(day)) {
+		return time.Time{}, errors.New("that time hasn't come yet today, so it could also mean yesterday: add the date, as in " +
+			at.Add(day).Format("'2006-01-02 15:04'"))
+	}
+	return at, err
+}

@@ -41,6 +41,7 @@ func Make(ctx context.Context, st store.Store, database string, action ops.Actio
 	if _, err := Preview(ctx, st, database); err != nil { // the question may have been open for a long time
 		return err
 	}
+	ctx = waybill.Suppress(ctx, "the store has become a staging copy") // a subscriber would otherwise get these records
 	// Batches come before deliveries, because a batch whose members are cancelled would fire its completion event.
 	for _, step := range []func(context.Context, store.Store, ops.Action) error{
 		renew, pauseSchedules, deleteIncoming, forgetUnmatched, cancelBatches, cancelDeliveries,
