@@ -237,8 +237,9 @@ var commitsAlone = map[string]func(s *shop) step{
 		}
 	},
 	"ops.Erase": func(s *shop) step {
+		request := ops.EraseRequest{Events: s.undelivered().IDs}
 		return func(ctx context.Context) error {
-			return errOf(ops.Erase(ctx, s.store, ops.EraseRequest{DedupeKey: "ann"}, byAnn))
+			return errOf(ops.Erase(ctx, s.store, request, byAnn))
 		}
 	},
 	"ops.Attempt": func(s *shop) step {
