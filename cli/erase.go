@@ -95,8 +95,10 @@ func erase(cmd *cobra.Command, st store.Store, request ops.EraseRequest, action 
 		}
 	}
 	switch {
+	case len(found.Events) == 0 && found.OfOthers > 0:
+		return exitStatus(1)
 	case len(found.Events) == 0 && request.Events == nil: // a script must not take a mistyped key for an erasure
-		return errors.New("erase: no event matches, or all have been erased: check the spelling with `bridge show --payload KEY=VALUE`")
+		return errors.New("erase: no event matches, or all have been erased: check the spelling of the key and the value")
 	case action.DryRun:
 		fmt.Fprintf(cmd.OutOrStdout(), "would be erased: %d\n%s", len(found.Events), strings.Join(lines, ""))
 		return nil

@@ -22,8 +22,8 @@ func (a *app) replayCommand() *cobra.Command {
 The command goes through all recorded events, or those that you select with ids and flags. If
 you give event ids without --receiver, it replays them for all receivers. It skips events that
 the receiver already has a delivery for, unless you add --new-targets or --reopen, and it never
-changes an unfinished delivery. The failure event of a delivery that has been retried or
-dismissed since is only replayed if you name it by its id.
+changes an unfinished delivery. The failure event of a delivery that is no longer failed
+is only replayed if you name it by its id.
 
 A scheduled delivery gets the same due time that it would have had when its event was fired.
 --limit never stops partway through a receiver's targets for one event.

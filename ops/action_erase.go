@@ -169,7 +169,7 @@ func inTheWay(ctx context.Context, st store.Store, survey erasure.Survey, matche
 		}
 	}
 	add(survey.Unfinished, "event is", "events are", " unfinished or waiting for a receiver"+namesOf(ctx, st, survey.Unfinished)+
-		": wait, or give up that work, even if it is a refund, with `bridge cancel --event %s`", ",")
+		": wait, or give up that work with `bridge cancel --event %s`", ",")
 	add(survey.Failed, "event has", "events have", " a failed delivery, which you couldn't retry afterwards: "+
 		"retry it first, or dismiss it with `bridge cancel --status failed --event %s`", ",")
 	add(matches.Incoming, "incoming row hasn't", "incoming rows haven't", " been fired yet: wait, or run `bridge incoming delete %s`", " ")

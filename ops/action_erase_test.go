@@ -285,6 +285,7 @@ func TestAnErasureStaysInItsServiceAndLooksIntoLists(t *testing.T) {
 			t.Errorf("the shop finds %+v: %v", found, err)
 		}
 		ann.EventName = "mail.1"
+		db.Exec(`INSERT INTO #incoming (name, payload) VALUES ('other', '{"to":{"mail":"ann"}}')`)
 		if found, err := ops.Erase(t.Context(), tool, ann, dry); len(found.Events) != 1 || err != nil {
 			t.Errorf("one name finds %+v: %v", found, err)
 		}

@@ -68,9 +68,14 @@ func (p *Replay) advice() string {
 func (p *Replay) deliveries() string {
 	share := fmt.Sprintf("%.10g%% of ", 100*p.question.Load.Confidence)
 	isWeek := math.Abs(p.trace.Length-7*day) < hour
+	chosen := "the " + About(p.trace.Length) + " until " + p.trace.Until.UTC().Format("Jan 2 at 15:04 UTC")
 	switch {
 	case p.Today == nil:
 		return share + "the jobs in this file"
+	case !p.trace.Until.IsZero() && p.Sampled:
+		return share + "the deliveries in the busiest periods of " + chosen
+	case !p.trace.Until.IsZero():
+		return share + "the deliveries in " + chosen
 	case isWeek && p.Sampled:
 		return share + "the deliveries in last week's busiest periods"
 	case isWeek:

@@ -62,6 +62,18 @@ func (s Search) Run(ctx context.Context, st store.Store) (m Matches, err error) 
 	if m.Incoming, err = s.in(ctx, db, "incoming", s.Field, s.matches, nil); err != nil {
 		return m, err
 	}
+	if s.Name != "" && m.Incoming != nil {
+		byName := Search{Value: s.Name}
+		ofName, err := byName.in(ctx, db, "incoming", "name", byName.matches, nil)
+		if err != nil {
+			return m, err
+		}
+		slices.Sort(ofName)
+		m.Incoming = slices.DeleteFunc(m.Incoming, func(id int64) bool {
+			_, found := slices.BinarySearch(ofName, id)
+			return !found
+		})
+	}
 	switch s.Field {
 	case DedupeKey:
 		m.Events, err = withDedupeKey(ctx, st, s.Value)
@@ -170,7 +182,7 @@ func (s Search) matchesCompletion(text []byte) bool {
 	var fields map[Field]any
 	_ = json.Unmarshal(text, &fields) // a damaged one can't be fired either
 	value, _ := fields[s.Field].(string)
-	return s.matches([]byte(value))
+	return (s.Name == "" || fields["name"] == s.Name) && s.matches([]byte(value))
 }
 
 // withDedupeKey returns the events of all services, each of which stores the key in its own way.

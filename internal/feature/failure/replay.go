@@ -2,10 +2,8 @@ package failure
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -17,12 +15,11 @@ import (
 
 // reported is a failure event, with what the history says about its delivery.
 type reported struct {
-	name            string
-	cause, delivery int64
-	failures        int
-	isFailed        bool // now: nobody has retried or dismissed it
-	isUnreceived    bool
-	rows            []int64 // that can say so; a dismissal copies the error
+	name         string
+	hasFailed    bool // ever
+	isFailed     bool // now: nobody has retried or dismissed it
+	isUnreceived bool
+	rows         []int64 // that can say so; a dismissal copies the error
 }
 
 // reportedTo returns the failure events among some events that a receiver asks for, by their ids.
@@ -38,41 +35,33 @@ func reportedTo(ctx context.Context, in store.Store, receiver *waybill.Receiver,
 		isCurrent bool
 	}
 	read := func(r scan.Row, h *row) error {
-		return r.Scan(&h.event, &h.name, &h.cause, &h.delivery, &h.id, &h.outcome, &h.isCurrent, &h.isUnreceived)
+		return r.Scan(&h.event, &h.name, &h.id, &h.outcome, &h.isCurrent, &h.isUnreceived)
 	}
 	rows, err := sqldb.Find(ctx, in.Tables(), "look for replayed failure events", read, texts.replayed, named.Args{"ids": events})
 	all := map[int64]reported{}
 	for _, h := range rows {
 		f, failed := all[h.event], h.outcome == string(waybill.Failed)
-		f.name, f.cause, f.delivery = h.name, h.cause, h.delivery
+		f.name = h.name
 		if failed {
-			f.failures, f.isFailed, f.isUnreceived = f.failures+1, f.isFailed || h.isCurrent, f.isUnreceived || h.isUnreceived
+			f.hasFailed, f.isFailed, f.isUnreceived = true, f.isFailed || h.isCurrent, f.isUnreceived || h.isUnreceived
 		}
 		if h.isUnreceived || !failed {
 			f.rows = append(f.rows, h.id)
 		}
 		all[h.event] = f
 	}
-	maps.DeleteFunc(all, func(_ int64, f reported) bool { return f.failures == 0 || !asksFor(eventsOf(receiver), f.name) })
+	maps.DeleteFunc(all, func(_ int64, f reported) bool { return !f.hasFailed || !asksFor(eventsOf(receiver), f.name) })
 	return all, err
 }
 
-// Outdated returns the failure events among some events whose failure has been retried or dismissed since. A replay of those
-// would refund an order that has been shipped, or that somebody has refunded by hand.
+// Outdated returns the failure events among some events whose delivery isn't failed any more. A replay of those would refund
+// an order that has been shipped, or that somebody has refunded by hand. A delivery that has failed again keeps all its
+// events, because its failure only counts as dealt with when they have all been delivered.
 func Outdated(ctx context.Context, in store.Store, receiver *waybill.Receiver, events []int64) (map[int64]bool, error) {
 	failures, err := reportedTo(ctx, in, receiver, events)
 	outdated := map[int64]bool{}
 	for id, f := range failures {
-		if outdated[id] = !f.isFailed; f.isFailed && f.failures > 1 { // only the last one counts
-			later, err := in.Events(ctx, store.EventFilter{Name: f.name, CausationID: f.cause, After: id, Limit: -1})
-			if err != nil {
-				return nil, err
-			}
-			outdated[id] = slices.ContainsFunc(later, func(event *waybill.Event) bool {
-				var failure waybill.Failure
-				return json.Unmarshal(event.Payload, &failure) == nil && failure.DeliveryID == f.delivery
-			})
-		}
+		outdated[id] = !f.isFailed
 	}
 	return outdated, err
 }

@@ -38,8 +38,8 @@ func TestAReplayLeavesOutTheFailureEventOfARetriedDelivery(t *testing.T) {
 		later.declareRefund(nil)
 		later.open()
 		did, err := ops.ReplayAll(t.Context(), later.store, ops.ReplayRequest{Events: store.EventFilter{Name: "parcel.failed"}}, byAnn)
-		if did.Added != 1 || did.Outdated != 3 || err != nil {
-			t.Errorf("replayed %+v, want only the last failure event of the delivery that is still failed: %v", did, err)
+		if did.Added != 2 || did.Outdated != 2 || err != nil {
+			t.Errorf("replayed %+v, want both failure events of the delivery that is still failed: %v", did, err)
 		}
 		var named store.EventFilter
 		events, err := later.store.Events(t.Context(), store.EventFilter{Name: "parcel.failed"})
@@ -47,8 +47,8 @@ func TestAReplayLeavesOutTheFailureEventOfARetriedDelivery(t *testing.T) {
 		for _, event := range events {
 			named.IDs = append(named.IDs, event.ID)
 		}
-		if n, err := ops.Replay(t.Context(), later.store, "parcel.refund", named, byAnn); n != 3 || err != nil {
-			t.Errorf("replayed %d failure events by their ids, want the other 3: %v", n, err)
+		if n, err := ops.Replay(t.Context(), later.store, "parcel.refund", named, byAnn); n != 2 || err != nil {
+			t.Errorf("replayed %d failure events by their ids, want the other 2: %v", n, err)
 		}
 		dismissed := store.Filter{Receiver: "parcel.ship", Status: waybill.Cancelled}
 		if retried, handled, err := ops.Retry(t.Context(), later.store, dismissed, byAnn); retried != 0 || handled != 1 || err != nil {

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -34,7 +35,6 @@ type reader struct {
 	table      figures.Table
 	books      *coverage.Books
 	since, now time.Time
-	endsEarly  bool // now is the end that the user has chosen, so there can be later work
 	trace      Trace
 
 	names     []string         // of the receivers, including former ones
@@ -56,13 +56,16 @@ type stretch struct {
 
 func (b budget) read(ctx context.Context, st store.Store, lane string, since, until time.Time) (*Trace, error) {
 	state, err := read.BacklogOf(ctx, st, read.Quick)
+	if err == nil {
+		err = read.CheckPeriod(cmp.Or(since, state.At.Add(-coverage.Week)), until)
+	}
 	if err != nil {
 		return nil, err
 	}
 	r := reader{budget: b, table: figures.TableOf(st), now: state.At}
 	r.describe(state, lane)
-	if r.endsEarly = !until.IsZero() && until.Before(r.now); r.endsEarly {
-		r.now, r.due = until, 0
+	if !until.IsZero() && until.Before(r.now) {
+		r.now, r.due, r.trace.Until = until, 0, until
 	}
 	if r.books, err = coverage.Open(ctx, st, state, lane, since, mostSums); err != nil {
 		return nil, err
@@ -81,13 +84,13 @@ func (b budget) read(ctx context.Context, st store.Store, lane string, since, un
 	t := &r.trace
 	t.Length = r.seconds(r.now)
 	for _, s := range stretches {
-		if r.endsEarly {
+		if !r.trace.Until.IsZero() {
 			s.to = clock.Earliest(s.to, r.now)
 		}
 		t.Jobs = append(t.Jobs, r.jobsOf(s)...)
 		t.Periods = append(t.Periods, Period{max(0, r.seconds(s.from)), r.seconds(s.to)})
 	}
-	t.Jobs = slices.DeleteFunc(t.Jobs, func(job Job) bool { return r.endsEarly && job.Due > t.Length })
+	t.Jobs = slices.DeleteFunc(t.Jobs, func(job Job) bool { return !r.trace.Until.IsZero() && job.Due > t.Length })
 	slots, _ := state.Slots(lane)
 	t.trimAcks(slots)
 	if t.guessRuns() < fewestRuns || t.Count(Retry)+t.Count(Earlier) == len(t.Jobs) {
@@ -131,7 +134,7 @@ func (r *reader) stretches(ctx context.Context, ids figures.IDs) ([]stretch, err
 		return nil, err
 	}
 	hasAll := len(unfinished) < r.rows/2
-	unfinished = slices.DeleteFunc(unfinished, func(w figures.Work) bool { return r.endsEarly && w.DueAt.After(r.now) })
+	unfinished = slices.DeleteFunc(unfinished, func(w figures.Work) bool { return !r.trace.Until.IsZero() && w.DueAt.After(r.now) })
 	unfinished = r.asCalls(unfinished)
 	if ids.Len() <= r.ids && hasAll {
 		work, err := r.table.WorkIn(ctx, r.names, ids, r.rows)

@@ -19,6 +19,7 @@ import (
 // Trace is the traffic of a lane or a file. It doesn't change once it has been read.
 type Trace struct {
 	Start     time.Time // zero if a file only has relative times
+	Until     time.Time // set if the user has chosen an end before now
 	Length    float64
 	Jobs      []Job
 	Receivers []Receiver

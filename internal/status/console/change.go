@@ -85,8 +85,8 @@ func (c *Change) Apply(ctx context.Context, how ops.Action) (did Result, err err
 		request := ops.ReplayRequest{Receivers: c.Receivers, Events: events, NewTargets: c.NewTargets, Reopen: c.Reopen}
 		replayed, err := ops.ReplayAll(ctx, c.Store, request, how)
 		if did.Count, did.Reopened = replayed.Added+replayed.Reopened, replayed.Reopened; replayed.Outdated > 0 {
-			did.Note = words.Count(replayed.Outdated, "failure event is left out, because its failure has", "failure events are left out, because their failures have") +
-				" been retried or dismissed since: to replay one anyway, name it by its id"
+			did.Note = words.Count(replayed.Outdated, "failure event is left out, because its delivery is",
+				"failure events are left out, because their deliveries are") + " no longer failed: to replay one anyway, name it by its id"
 		}
 		return did, err
 	case command.ToDismiss:

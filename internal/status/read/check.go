@@ -11,6 +11,7 @@ import (
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/phrase"
+	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -151,7 +152,7 @@ func NotFound(what string, ids ...int64) error {
 	}
 	which := fmt.Sprint(ids[0])
 	if len(ids) > 1 {
-		which += fmt.Sprintf(", and %d others are missing too", len(ids)-1)
+		which += ", and " + words.Count(len(ids)-1, "other is", "others are") + " missing too"
 	}
 	const remedy = "correct the id; by default, events are deleted 30 days after their last delivery has finished"
 	return input.NotFoundf("there is no %s %s: %s", what, which, remedy)
