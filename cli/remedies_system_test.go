@@ -36,13 +36,15 @@ func TestARemedyIsTheSameAsAButtonACommandAndInGo(t *testing.T) {
 			v.confirm(links[i], true)
 		},
 		"command": func(v *visit, button command.Button) {
-			for range 2 {
-				v.paste(button.Steps.String(), incidents.Advice{})
+			v.paste(button.Steps.String(), incidents.Advice{})
+			for _, args := range shellCommands(v.T, button.Steps.String()) {
+				v.bridge(args[1:]...) // it may say that there is nothing left to do
 			}
 		},
 		"Go": func(v *visit, button command.Button) {
-			for _, step := range slices.Concat(button.Steps, button.Steps) {
-				if _, err := console.Apply(v.Context(), v.shop.Operator, step, ops.Action{By: "ann", Reason: "again"}); err != nil {
+			for i, step := range slices.Concat(button.Steps, button.Steps) {
+				_, err := console.Apply(v.Context(), v.shop.Operator, step, ops.Action{By: "ann", Reason: "again"})
+				if err != nil && i < len(button.Steps) {
 					v.Fatal(err)
 				}
 			}

@@ -93,7 +93,8 @@ func TestQuestion(t *testing.T) {
 		{"prune --older-than 1us", "no\n", "", "events of shop: deleted if they finished before NOW UTC (1µs ago)\r\n" +
 			"events without a service: deleted if they finished before NOW UTC (1µs ago)\r\n" +
 			"an event's own retention also applies, and its deliveries and finished batches go with it\r\n" +
-			"106 events will be deleted. Continue? [y/N] no\r\nnothing was changed\r\n"},
+			"the log of actions stays for at least a year\r\n" +
+			"101 events will be deleted. Continue? [y/N] no\r\nnothing was changed\r\n"},
 	} {
 		tty := newTerminal(t)
 		var answer func()

@@ -62,7 +62,7 @@ func TestButtonsOfUnmatchedRows(t *testing.T) {
 		time.Sleep(time.Minute)
 		page := b.get("oscar", "")
 		b.shows(page, 200, "2 events named order.palced matched no receiver", "1 event named user.created")
-		b.shows(b.get("oscar", "api/dismiss?kind=missed&event_name=user.created"), 400, "only for the kind unmatched")
+		b.shows(b.get("oscar", "api/dismiss?kind=missed&event_name=user.created"), 400, "only selects among unmatched events")
 		b.confirm("oscar", b.link(page, "dismiss"), "would stop reporting 2 events named order.palced")
 		time.Sleep(time.Minute)
 		b.shows(b.get("rita", ""), 200, "1 problem", "1 event named user.created")

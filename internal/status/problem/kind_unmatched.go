@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -90,8 +91,9 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 		f.Remedy = do(otherServices(u, o)+"If the name is wrong, fire the events again with the right one and run `"+dismiss.String()+"`. "+
 			"If this event doesn't need a receiver, add --always to that command, or declare it with AllowUnmatched. Otherwise, "+deploy,
 			replay).or(dismiss)
-		if len(u.Known.Receivers(o.Name, o.Service)) == 0 { // a button would have nothing to replay for
-			f.Remedy.Steps = nil
+		takesIt := func(r *waybill.Receiver) bool { return r.Accepts(&waybill.Event{Name: o.Name}) == nil }
+		if len(u.Known.Receivers(o.Name, o.Service)) == 0 && !slices.ContainsFunc(s.Registry.Receivers(""), takesIt) {
+			f.Remedy.Steps = nil // a button would have nothing to replay for
 		}
 	case unmatched.Missed:
 		f.Receivers = []string{s.Renames.Current(o.Receiver)}
