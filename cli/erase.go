@@ -98,7 +98,7 @@ func erase(cmd *cobra.Command, st store.Store, request ops.EraseRequest, action 
 	case len(found.Events) == 0 && found.OfOthers > 0:
 		return exitStatus(1)
 	case len(found.Events) == 0 && request.Events == nil: // a script must not take a mistyped key for an erasure
-		return errors.New("erase: no event matches, or all have been erased: check the spelling of your selection")
+		return errors.New("erase: no event matches, or the matching ones were already erased: check the values, which have to match exactly")
 	case action.DryRun:
 		fmt.Fprintf(cmd.OutOrStdout(), "would be erased: %d\n%s", len(found.Events), strings.Join(lines, ""))
 		return nil

@@ -46,3 +46,34 @@ func TestFiguresDoNotContradictEachOther(t *testing.T) {
 		}
 	})
 }
+
+func TestUnmatchedEventsOnlyOfferAReplayThatCanWork(t *testing.T) {
+	inBubble(t, func(b *testBundle) {
+		b.fire(2, waybill.Event{Name: "unheard", Payload: []byte("{}")})
+		time.Sleep(time.Hour)
+		for _, c := range []struct {
+			service, event string
+			want           bool
+		}{{"shop", "other", false}, {"shop", "unheard", true}, {"billing", "unheard", false}} {
+			reg := waybill.NewRegistry(c.service)
+			reg.Add(waybill.Receiver{Key: "new", Event: c.event, Run: func(context.Context, *waybill.Delivery) error { return nil }})
+			b.serve(withRegistry{b.store, reg})
+			page := b.get("oscar", "")
+			b.shows(page, 200, "2 events named unheard")
+			if got := strings.Contains(page.text(), "Replay 2 events"); got != c.want {
+				b.t.Errorf("%+v: the page has a button: %t", c, got)
+			}
+		}
+	})
+}
+
+type withRegistry struct {
+	store.Store
+	registry *waybill.Registry
+}
+
+func (s withRegistry) Info() store.Info {
+	info := s.Store.Info()
+	info.Registry = s.registry
+	return info
+}

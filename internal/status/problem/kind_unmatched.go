@@ -91,7 +91,10 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 		f.Remedy = do(otherServices(u, o)+"If the name is wrong, fire the events again with the right one and run `"+dismiss.String()+"`. "+
 			"If this event doesn't need a receiver, add --always to that command, or declare it with AllowUnmatched. Otherwise, "+deploy,
 			replay).or(dismiss)
-		takesIt := func(r *waybill.Receiver) bool { return r.Accepts(&waybill.Event{Name: o.Name}) == nil }
+		isOwn := o.Service == "" || u.Known.Records.Same(o.Service, s.Registry.Service())
+		takesIt := func(r *waybill.Receiver) bool {
+			return (isOwn || r.Subscribe) && r.Accepts(&waybill.Event{Name: o.Name}) == nil
+		}
 		if len(u.Known.Receivers(o.Name, o.Service)) == 0 && !slices.ContainsFunc(s.Registry.Receivers(""), takesIt) {
 			f.Remedy.Steps = nil // a button would have nothing to replay for
 		}
