@@ -187,6 +187,42 @@ func TestDecodeRefusesPayloadsThatDoNotFit(t *testing.T) {
 	wantError(t, decodeError[*payment](`{"amount":5}`), none)
 }
 
+func TestDecodeRefusesAnotherSpellingInsideAPayload(t *testing.T) {
+	t.Parallel()
+	type tree struct {
+		Leaf     payment
+		Branches []tree
+	}
+	type order struct {
+		Items   []payment
+		Last    *payment `json:"latest,omitempty"`
+		ByName  map[string]payment
+		Grid    [1][]*payment
+		Tree    tree
+		Own     readOnly
+		Unknown any
+	}
+	for text, field := range map[string]string{
+		`{"items":[{"OrderID":1}, {"cents":2,"order_id":1}]}`: "Items.OrderID",
+		`{"latest":{"order-id":1}}`:                           "latest.OrderID",
+		`{"ByName":{"secret":{"order_id":1}}}`:                "ByName.OrderID",
+		`{"Grid":[[null,{"order_id":1}]]}`:                    "Grid.OrderID",
+		`{"Tree":{"Branches":[{"Leaf":{"order_id":1}}]}}`:     "Tree.Branches.Leaf.OrderID",
+
+		`{"Items":[{"tax":1},{},null,{"order_id":1,"orderID":1}], "latest":null}`: "",
+		`{"Items":[],"ByName":{"order_id":{}},"other":{"order_id":1}}`:            "",
+		`{"Own":{"order_id":1},"Unknown":{"order_id":1}}`:                         "",
+		`{"Items":[{"note":"{\"order_id\":1},[\\","more":{"order_id":1}}]}`:       "",
+	} {
+		if err := decodeError[order](text); field != "" {
+			wantError(t, err, `lacks the field "`+field+`"`)
+		} else if err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	wantError(t, decodeError[[]payment](`[{"order_id":1}]`), `lacks the field "OrderID"`)
+}
+
 func TestDecodeAcceptsCompatiblePayloads(t *testing.T) {
 	t.Parallel()
 	type optional struct {

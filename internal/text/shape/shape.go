@@ -2,7 +2,8 @@
 //
 // Unknown keys and missing fields are both normal: a deploy adds or removes a field, and a subscriber only reads some.
 // A renamed field looks exactly like one that was removed and another that was added. So [Check] only objects if nothing
-// in the payload fits, or if a key is another spelling of a missing field. It only looks at the top level.
+// in the payload fits, or if a key is another spelling of a missing field. In nested objects it only looks for the
+// latter, because a subscriber may well read a field that only some items of a list have.
 package shape
 
 import (
@@ -20,11 +21,12 @@ import (
 
 // shape is what encoding/json sees of a struct.
 type shape struct {
-	names    map[string]bool   // of all its fields
-	required []string          // the names of those that are neither pointers nor have omitempty or omitzero
-	spelled  map[string]string // the required names, by their plain spelling
-	private  bool              // it has data in an unexported field
-	decodes  bool              // by a method of its own
+	fields   map[string]reflect.Type // by their names
+	required []string                // the names of those that are neither pointers nor have omitempty or omitzero
+	spelled  map[string]string       // the required names, by their plain spelling
+	private  bool                    // it has data in an unexported field
+	decodes  bool                    // by a method of its own
+	nests    bool                    // it is or contains a struct that encoding/json fills
 }
 
 var shapes sync.Map // by reflect.Type
@@ -33,11 +35,13 @@ func shapeOf(t reflect.Type) *shape {
 	if known, ok := shapes.Load(t); ok {
 		return known.(*shape)
 	}
-	s := &shape{names: map[string]bool{}, spelled: map[string]string{}}
-	if target := pointedTo(t); target.Kind() == reflect.Struct {
-		s.decodes = has[json.Unmarshaler](target) || has[encoding.TextUnmarshaler](target)
+	s := &shape{fields: map[string]reflect.Type{}, spelled: map[string]string{}}
+	target := pointedTo(t)
+	s.decodes = has[json.Unmarshaler](target) || has[encoding.TextUnmarshaler](target)
+	if target.Kind() == reflect.Struct {
 		s.addFields([]reflect.Type{target}, false)
 	}
+	s.nests = !s.decodes && structIn(t) != nil
 	shapes.Store(t, s)
 	return s
 }
@@ -65,7 +69,9 @@ func (s *shape) addFields(path []reflect.Type, optional bool) {
 			if name == "" {
 				name = field.Name
 			}
-			s.names[name] = true
+			if s.fields[name] == nil || len(path) == 1 { // its own fields hide embedded ones
+				s.fields[name] = field.Type
+			}
 			if !isOptional && !slices.Contains(options[1:], "omitempty") && !slices.Contains(options[1:], "omitzero") {
 				s.required = append(s.required, name)
 				s.spelled[string(appendPlain(nil, []byte(name)))] = name
@@ -85,7 +91,7 @@ func has[Method any](t reflect.Type) bool {
 	return reflect.PointerTo(t).Implements(reflect.TypeFor[Method]())
 }
 
-func (s *shape) isHidden() bool { return s.private && len(s.names) == 0 }
+func (s *shape) isHidden() bool { return s.private && len(s.fields) == 0 }
 
 // CannotEncode reports whether t has data, and json.Marshal would write none of it.
 func CannotEncode(t reflect.Type) bool {
@@ -105,48 +111,85 @@ func Check(payload []byte, t reflect.Type) error {
 	if s.isHidden() && !s.decodes {
 		return errors.New("none of the type's fields is exported: export them, or add an UnmarshalJSON method")
 	}
-	if s.decodes || len(s.required) == 0 {
+	if !s.nests {
+		return nil
+	}
+	if name := misspelled(payload, t, maxDepth); name != "" {
+		return fmt.Errorf("the payload lacks the field %q, but has it with other underscores or hyphens: "+
+			"correct the sender, or put its spelling in the field's json tag", name)
+	}
+	if len(s.required) == 0 {
 		return nil
 	}
 	if t.Kind() == reflect.Struct && string(bytes.TrimSpace(payload)) == "null" {
 		return fmt.Errorf("the payload is null: send an object with fields such as %q", s.required[0])
 	}
-	hasKeys, fits := false, false
-	for key := range keys(payload) {
-		hasKeys = true
-		if s.names[string(key)] {
-			fits = true
-			continue
+	var err error
+	for key := range members(payload) {
+		if name, _ := s.field(key); name != "" {
+			return nil
 		}
-		var buffer [64]byte
-		switch name, isSimilar := s.spelled[string(appendPlain(buffer[:0], key))]; {
-		case !isSimilar:
-		case strings.EqualFold(name, string(key)):
-			fits = true
-		case !s.knows(key) && !hasKey(payload, name):
-			return fmt.Errorf("the payload lacks the field %q, but has it with other underscores or hyphens: "+
-				"correct the sender, or put its spelling in the field's json tag", name)
-		}
+		err = errNoField
 	}
-	if hasKeys && !fits && !slices.ContainsFunc(slices.Collect(keys(payload)), s.knows) {
-		return fmt.Errorf("none of the payload's keys is a field of the type, such as %q: correct the sender or the "+
-			"json tags, or add omitempty to the fields that may be missing", s.required[0])
+	if err != nil {
+		return fmt.Errorf("%w, such as %q: correct the sender or the json tags, or add omitempty to the fields that may "+
+			"be missing", err, s.required[0])
 	}
 	return nil
 }
 
-// knows ignores case, as encoding/json does.
-func (s *shape) knows(key []byte) bool {
-	for name := range s.names {
-		if strings.EqualFold(name, string(key)) {
-			return true
+var errNoField = errors.New("none of the payload's keys is a field of the type")
+
+// maxDepth bounds the time for a type that contains itself, because each level reads its part of the payload again.
+const maxDepth = 32
+
+// misspelled returns the path of a required field that value only has under another spelling, or "".
+func misspelled(value []byte, t reflect.Type, depth int) string {
+	s := shapeOf(t)
+	if !s.nests || depth == 0 {
+		return ""
+	}
+	t = pointedTo(t)
+	for key, inner := range members(value) {
+		if t.Kind() != reflect.Struct {
+			if path := misspelled(inner, t.Elem(), depth-1); path != "" {
+				return path
+			}
+			continue
+		}
+		var buffer [64]byte
+		similar := s.spelled[string(appendPlain(buffer[:0], key))]
+		isNested := inner[0] == '{' || inner[0] == '['
+		if similar == "" && !isNested {
+			continue
+		}
+		switch name, field := s.field(key); {
+		case name == "" && similar != "" && !hasKey(value, similar):
+			return similar
+		case name != "" && isNested:
+			if path := misspelled(inner, field, depth-1); path != "" {
+				return name + "." + path
+			}
 		}
 	}
-	return false
+	return ""
 }
 
-func hasKey(payload []byte, name string) bool {
-	for key := range keys(payload) {
+// field returns the field that a key fills, or "". It ignores case, as encoding/json does.
+func (s *shape) field(key []byte) (string, reflect.Type) {
+	if t := s.fields[string(key)]; t != nil {
+		return string(key), t
+	}
+	for name, t := range s.fields {
+		if strings.EqualFold(name, string(key)) {
+			return name, t
+		}
+	}
+	return "", nil
+}
+
+func hasKey(object []byte, name string) bool {
+	for key := range members(object) {
 		if strings.EqualFold(name, string(key)) {
 			return true
 		}
@@ -168,27 +211,33 @@ func appendPlain(plain, name []byte) []byte {
 	return plain
 }
 
-// keys returns the keys of a valid JSON object. Decoding it into a map would double the time that decoding takes.
-func keys(object []byte) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		depth, start, end := 0, 0, 0 // start and end are the quotes of the latest string
-		for i := 0; i < len(object); i++ {
-			switch object[i] {
-			case '{':
-				depth++
-			case '}':
-				depth--
-			case '"':
-				for start, i = i, i+1; object[i] != '"'; i++ {
-					if object[i] == '\\' {
+// members returns the keys and values of a valid JSON object, or the items of an array without keys. Decoding it into a
+// map would double the time that decoding takes.
+func members(text []byte) iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, value []byte) bool) {
+		var key []byte
+		depth, start := 0, 0 // of the current key or value
+		for i := 0; i < len(text); i++ {
+			switch c := text[i]; {
+			case c == '"':
+				for i++; text[i] != '"'; i++ {
+					if text[i] == '\\' {
 						i++
 					}
 				}
-				end = i
-			case ':':
-				if depth == 1 && !yield(unquote(object[start:end+1])) {
+			case c == '{' || c == '[':
+				if depth++; depth == 1 {
+					start = i + 1
+				}
+			case depth > 1 && (c == '}' || c == ']'):
+				depth--
+			case depth == 1 && c == ':':
+				key, start = unquote(bytes.TrimSpace(text[start:i])), i+1
+			case depth == 1 && (c == ',' || c == '}' || c == ']'):
+				if value := bytes.TrimSpace(text[start:i]); len(value) > 0 && !yield(key, value) {
 					return
 				}
+				start = i + 1
 			}
 		}
 	}
