@@ -48,38 +48,45 @@ func TestWarnings(t *testing.T) {
 	shared := func(name string) string {
 		return "event: x, exec: [echo], flow: {limit: {rate: 5/s}, shared_rate: " + name + "}"
 	}
-	const braces = "write ${WAYBILL_DECLARE_TOKEN}"
+	const braces = "write ${NAME}"
 	for fields, want := range map[string]string{
-		header("Bearer $WAYBILL_DECLARE_TOKEN"):                                      braces,
-		header("$(WAYBILL_DECLARE_TOKEN)"):                                           braces,
-		header("'%WAYBILL_DECLARE_TOKEN%'"):                                          braces,
-		header("'{{ WAYBILL_DECLARE_TOKEN }}'"):                                      braces,
-		header("$T0PS3CRET"):                                                         "write ${NAME}",
-		header("“a”"):                                                                "typographic quotes",
-		header("!env TOKEN"):                                                         "begins with !",
-		header("'${WAYBILL_DECLARE_TOKEN} $${A}'"):                                   "",
-		header("!!str pa$SWORD"):                                                     "",
-		"event: x, http: 'http://a/%C3%BC%EF%BB?$filter=1'":                          "",
-		"event: x, http: 'http://a?key=1#t0ps3cret'":                                 "after # is not sent",
-		"event: x, http: {url: 'http://b:t0ps3cret@a', headers: {authorization: c}}": "replaces the user",
-		"event: x, exec: {command: [echo], env: {A: $WAYBILL_DECLARE_TOKEN}}":        braces,
-		"event: x, exec: [echo, '${A}']":                                             "inserted only in",
-		"event: x, exec: [sh, -ec, 'echo ${A}']":                                     "",
-		"event: '${EVENT}', exec: [echo]":                                            "inserted only in",
-		shared("80/s"):                                                               "only a name",
-		shared("80"):                                                                 "only a name",
-		shared("true"):                                                               "only a name",
-		shared("crm/eu"):                                                             "",
-		shared("'365'"):                                                              "",
-		"event: order.placed order.paid, exec: [echo]":                               "write one name",
-		"event: a;b, exec: [echo]":                                                   "write one name",
-		"event: 'a, b', exec: [echo]":                                                "write one name",
-		"event: 'order.#', exec: [echo]":                                             "as in order.*",
-		"event: x, exec: [echo]}\nevents: {x: {keep: 6m}":                            "180d",
-		"event: x, exec: [echo]}\nevents: {x: {keep: 6min}":                          "",
-		"event: ['Shop.Placed, Shop.Contracts'], exec: [echo]":                       "",
-		"event: order.*, exec: [echo]":                                               "",
-		"event: x, exec: [echo]}\nlanes: {default: {in_relay: on, queue: q}":         "has no queue",
+		header("Bearer $WAYBILL_DECLARE_TOKEN"):                                        braces,
+		header("$(WAYBILL_DECLARE_TOKEN)"):                                             braces,
+		header("'%WAYBILL_DECLARE_TOKEN%'"):                                            braces,
+		header("'{{ WAYBILL_DECLARE_TOKEN }}'"):                                        braces,
+		header("$T0PS3CRET"):                                                           "write ${NAME}",
+		header("“a”"):                                                                  "typographic quotes",
+		header("!env TOKEN"):                                                           "begins with !",
+		header("'${WAYBILL_DECLARE_TOKEN} $${A}'"):                                     "",
+		header("!!str pa$SWORD"):                                                       "",
+		"event: x, http: 'http://a/%C3%BC%EF%BB?$filter=1'":                            "",
+		"event: x, http: 'http://a?key=1#t0ps3cret'":                                   "after # is not sent",
+		"event: x, http: {url: 'http://b:t0ps3cret@a', headers: {authorization: c}}":   "replaces the user",
+		"event: x, exec: {command: [echo], env: {A: $WAYBILL_DECLARE_TOKEN}}":          braces,
+		"event: x, exec: [echo, '${A}']":                                               "inserted only in",
+		"event: x, exec: [docker, run, -e, 'A=${A}', image]":                           "inserted only in",
+		"event: x, exec: [psql, -c, 'DELETE FROM ${A:-a}']":                            "inserted only in",
+		"event: x, exec: [sh, upload.sh, '${A}']":                                      "inserted only in",
+		"event: x, exec: [sh, -c, 'echo $0', '${A}']":                                  "inserted only in",
+		"event: x, exec: [timeout, 9, /bin/bash, -o, pipefail, -c, 'echo ${A} $${A}']": "",
+		"event: x, exec: [echo, '$${A}', 'console.log(`${total}`)']":                   "",
+		"event: x, exec: [echo]}\nlanes: {default: {queue: '${STAGE}-mail'}":           "inserted only in",
+		"event: x, exec: [sh, -ec, 'echo ${A}']":                                       "",
+		"event: '${EVENT}', exec: [echo]":                                              "inserted only in",
+		shared("80/s"):                                                                 "only a name",
+		shared("80"):                                                                   "only a name",
+		shared("true"):                                                                 "only a name",
+		shared("crm/eu"):                                                               "",
+		shared("'365'"):                                                                "",
+		"event: order.placed order.paid, exec: [echo]":                                 "write one name",
+		"event: a;b, exec: [echo]":                                                     "write one name",
+		"event: 'a, b', exec: [echo]":                                                  "write one name",
+		"event: 'order.#', exec: [echo]":                                               "as in order.*",
+		"event: x, exec: [echo]}\nevents: {x: {keep: 6m}":                              "180d",
+		"event: x, exec: [echo]}\nevents: {x: {keep: 6min}":                            "",
+		"event: ['Shop.Placed, Shop.Contracts'], exec: [echo]":                         "",
+		"event: order.*, exec: [echo]":                                                 "",
+		"event: x, exec: [echo]}\nlanes: {default: {in_relay: on, queue: q}":           "has no queue",
 	} {
 		path := filepath.Join(t.TempDir(), "r.yaml")
 		if err := os.WriteFile(path, []byte("receivers:\n- {key: a, "+fields+"}"), 0o600); err != nil {
@@ -91,7 +98,7 @@ func TestWarnings(t *testing.T) {
 		if err != nil {
 			got += err.Error() + "\n"
 		}
-		isHarmless := slices.Contains([]string{"", braces, "write ${NAME}", "inserted only in", "has no queue"}, want)
+		isHarmless := slices.Contains([]string{"", braces, "has no queue"}, want)
 		if (err == nil) != isHarmless || strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) || strings.Contains(strings.ToLower(got), "t0ps3cret") {
 			t.Errorf("%s: error %v, log %q; want %q", fields, err, got, want)
 		}

@@ -1,9 +1,7 @@
 package declare
 
 import (
-	"cmp"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,11 +12,9 @@ import (
 	"github.com/waybill-go/waybill/worker/httpreceiver"
 )
 
-// This file finds values that are valid YAML, but mean something else than intended. It only warns of text that looks like a
-// variable, because a password or a template can look like that too.
+// This file finds values that are valid YAML, but mean something else than intended.
 
 const (
-	takenLiterally = "a value is used as it is written"
 	noEffect       = "a setting has no effect"
 	whereVariables = "variables are inserted only in http.url, http.headers, http.sign and exec.env"
 )
@@ -29,39 +25,48 @@ func (s *section) warn(message, name, reason string) {
 	}
 }
 
-// otherReference matches variables in the forms of shells, Kubernetes, Windows and templates.
-var otherReference = regexp.MustCompile(`\$(?:env:|\()?([A-Za-z_]\w*)|%([A-Za-z_]\w+)%|\{\{[ .]*([A-Za-z_]\w*) *\}\}`)
+// otherReference matches variables in the forms of shells, Kubernetes, Windows and templates. It leaves out $filter of
+// OData, and most dollar signs in passwords.
+var otherReference = regexp.MustCompile(`(^|\W)(\$(env:|\()?|\{\{[ .]*)[A-Z][A-Z0-9_]+\b|%[A-Z_]{3,}%`)
 
-// likelyReference leaves out $filter of OData, and most dollar signs in passwords.
-var likelyReference = regexp.MustCompile(`(^|\W)(\$(env:|\()?|\{\{[ .]*)[A-Z][A-Z0-9_]+\b|%[A-Z_]{3,}%`)
-
-// warnOfOtherReferences names only a variable that is set, because other text can be a part of a secret.
+// warnOfOtherReferences doesn't refuse or quote the text, because it can also be a password, a template or awk's $NF.
 func (s *section) warnOfOtherReferences(name, text string) {
-	for _, found := range otherReference.FindAllStringSubmatch(text, -1) {
-		if variable := cmp.Or(found[1:]...); len(variable) > 1 && os.Getenv(variable) != "" {
-			s.warn(takenLiterally, name, "write ${"+variable+"} to insert the environment variable")
-			return
+	if otherReference.MatchString(text) {
+		s.warn("a value is used as it is written", name, "write ${NAME} for a variable; "+whereVariables)
+	}
+}
+
+// upperReference matches ${NAME} and $${NAME}. It leaves out names in lower case, which are common in templates.
+var upperReference = regexp.MustCompile(`\$?\$\{[A-Z_][A-Z0-9_]*[-:=?+}]`)
+
+// literal returns the value of a field in which variables aren't inserted. It refuses one, which would be taken for text.
+func (s *section) literal(name, text string) string {
+	s.warnOfOtherReferences(name, text)
+	return upperReference.ReplaceAllStringFunc(text, func(found string) string {
+		if !strings.HasPrefix(found, "$$") {
+			remedy := "write the value itself"
+			if name == "command" {
+				remedy = "pass the variable in env, and let the program or a script after sh -c read it"
+			}
+			s.fail(name, "%s: %s, or write $${ for a plain ${", whereVariables, remedy)
+		}
+		return found[1:]
+	})
+}
+
+var (
+	shell      = regexp.MustCompile(`(^|/)[a-z]{0,2}sh$`)
+	scriptFlag = regexp.MustCompile(`^-[a-z]*c$`)
+)
+
+// literalArguments leaves a script as it is, because its shell inserts the variables.
+func (s *section) literalArguments(command []string) []string {
+	for i, argument := range command {
+		if i == 0 || !scriptFlag.MatchString(command[i-1]) || !slices.ContainsFunc(command[:i], shell.MatchString) {
+			command[i] = s.literal("command", argument)
 		}
 	}
-	if likelyReference.MatchString(text) {
-		s.warn(takenLiterally, name, "write ${NAME} to insert an environment variable")
-	}
-}
-
-// warnOfReferences is for the fields without variables.
-func (s *section) warnOfReferences(name, text string) {
-	if name != "url" && (reference.MatchString(text) || likelyReference.MatchString(text)) {
-		s.warn(takenLiterally, name, whereVariables)
-	}
-}
-
-// scriptFlag matches the flags before a script, as in sh -c. A script reads variables itself.
-var scriptFlag = regexp.MustCompile(`(?i)^(-[a-z]{0,3}[ce]|/c|-command)$`)
-
-func (s *section) warnOfArguments(command []string) {
-	if !slices.ContainsFunc(command, scriptFlag.MatchString) {
-		s.warnOfReferences("command", strings.Join(command, " "))
-	}
+	return command
 }
 
 // otherPattern matches lists, regular expressions and the wildcards of brokers and of SQL.

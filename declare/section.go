@@ -214,8 +214,10 @@ func (s *section) text(name string) string {
 	if ok && text == "" {
 		s.fail(name, "this field is empty: add a value, or remove the field")
 	}
-	s.warnOfReferences(name, text)
-	return text
+	if name == "url" { // its variables are inserted later
+		return text
+	}
+	return s.literal(name, text)
 }
 
 // valueOf reads a field with a reader of package parse. ok is false if it is absent or wrong.
