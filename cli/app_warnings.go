@@ -112,6 +112,25 @@ func (a *app) warnOfEmptyLanes() {
 	}
 }
 
+// checkMisspelled refuses a misspelled variable if the command would use or delete other data without it.
+func checkMisspelled(cmd *cobra.Command, environment []string) error {
+	for _, name := range []string{"store", "namespace", "service", "keep"} {
+		flag, want := settingOf(cmd, name), variableName(name)
+		if flag == nil || flag.Annotations[variables] == nil || flag.Changed || getenv(want) != "" {
+			continue
+		}
+		for _, variable := range environment {
+			given, value, _ := strings.Cut(variable, "=")
+			isMeant := parse.Distance(strings.ToUpper(given), want) <= len(name)/4 ||
+				name == "store" && (given == want+"_URL" || given == variablePrefix+"DATABASE_URL")
+			if isMeant && given != want && value != "" && value != flag.Value.String() {
+				return usagef("there is no variable %s: rename it to %s, or pass --%s", given, want, name)
+			}
+		}
+	}
+	return nil
+}
+
 // warnOfVariables finds variables that look like settings. Other names are not mistakes, because
 // Kubernetes and files of receivers also use the prefix.
 func (a *app) warnOfVariables(cmd *cobra.Command, environment []string) {

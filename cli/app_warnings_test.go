@@ -69,6 +69,33 @@ func TestThereIsNoVariableForADryRun(t *testing.T) {
 	})
 }
 
+func TestAMisspelledVariableDoesNotSelectOtherData(t *testing.T) {
+	for _, c := range []struct{ variable, value, line, want string }{
+		{"WAYBILL_NAMESPCE", "eu", "cancel --all", "WAYBILL_NAMESPACE"},
+		{"waybill_namespace", "eu", "status", "WAYBILL_NAMESPACE"},
+		{"WAYBILL_SERVCE", "crm", "list", "WAYBILL_SERVICE"},
+		{"WAYBILL_KEPP", "365d", "relay --once", "WAYBILL_KEEP"},
+		{"WAYBILL_NAMESPCE", "eu", "cancel --all --namespace waybill", ""},
+		{"WAYBILL_NAMESPCE", "waybill", "list", ""},
+		{"WAYBILL_KEPP", "365d", "list", ""},
+		{"WAYBILL_SERVICE_URL", "http://waybill", "list", ""},
+		{"WAYBILL_SERVICE_HOST", "10.0.0.7", "list", ""},
+		{"WAYBILL_QUEUE", "mail", "list", ""},
+		{"WAYBILL_SLOST", "5", "list", ""},
+	} {
+		t.Run(c.variable+" "+c.line, func(t *testing.T) {
+			t.Setenv(c.variable, c.value)
+			bubble.Test(t, func(t *testing.T) {
+				if b := setup(t, oneReceiver); c.want == "" {
+					b.succeeds(strings.Fields(c.line)...)
+				} else {
+					b.fails(2, []string{c.variable, c.want}, strings.Fields(c.line)...)
+				}
+			})
+		})
+	}
+}
+
 func TestVariablesWithoutEffect(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
