@@ -42,7 +42,11 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 	endpoint, err := r.lookup(ctx, d.Target)
 	if errors.Is(err, ErrDeleted) {
 		r.outages.end(d.Target)
-		return waybill.Permanent(fmt.Errorf("%snot sent: %w or disabled", stored.EndpointError, ErrDeleted))
+		notSent := fmt.Errorf("not sent: %w or disabled", ErrDeleted)
+		if flow := r.options.Flow; flow.Ordered && !flow.SkipFailed { // only a failure holds back the later events
+			return waybill.Permanent(fmt.Errorf("%s%w", stored.EndpointError, notSent))
+		}
+		return waybill.Cancel(notSent)
 	}
 	if err != nil {
 		err = fmt.Errorf("look up the endpoint: %w", err)

@@ -151,15 +151,12 @@ func TestRetrySendsAllThatADisabledEndpointHasMissed(t *testing.T) {
 			b.fire(1, 21, "a")
 			time.Sleep(5 * time.Minute)
 			b.wantDeliveries(waybill.Succeeded, 1)
-			b.wantDeliveries(waybill.Failed, 20)
-			if calls.Load() > defaultConcurrency {
-				b.Errorf("GiveUp was called %d times", calls.Load())
+			givenUp := int(calls.Load())
+			if givenUp > defaultConcurrency {
+				b.Errorf("GiveUp was called %d times", givenUp)
 			}
-			report, err := ops.Status(b.Context(), b.store, nil)
-			if err != nil || len(report.Problems) != 1 || !strings.Contains(fmt.Sprint(report.Problems), "not sent") {
-				b.Errorf("got the problems %+v and %v, want one about deliveries that were not sent", report.Problems, err)
-			}
-			b.Logf("%+v", report.Problems)
+			b.wantDeliveries(waybill.Failed, givenUp)
+			b.wantDeliveries(waybill.Cancelled, 20-givenUp)
 
 			repaired.Store(true)
 			if _, _, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "webhooks", Target: "a"}, operator); err != nil {
@@ -172,6 +169,52 @@ func TestRetrySendsAllThatADisabledEndpointHasMissed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestADisabledEndpointIsNoProblem(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		var enabled atomic.Bool
+		b.answer = func(string, int) int { return http.StatusOK }
+		b.lookupErr = func(string) error {
+			if !enabled.Load() {
+				return ErrDeleted
+			}
+			return nil
+		}
+		endpoint := store.Filter{Receiver: "webhooks", Target: "a"}
+		b.fire(0, 2, "a")
+		if n, _, err := ops.Cancel(b.Context(), b.store, endpoint, operator); n != 2 || err != nil {
+			b.Fatalf("cancelled %d: %v", n, err)
+		}
+		b.start()
+		b.fire(2, 7, "a")
+		time.Sleep(10 * time.Minute)
+		b.wantDeliveries(waybill.Cancelled, 7)
+		if report, err := ops.Status(b.Context(), b.store, nil); err != nil || len(report.Problems) > 0 {
+			b.Errorf("got the problems %+v and %v, want none", report.Problems, err)
+		}
+
+		enabled.Store(true)
+		if n, _, err := ops.Retry(b.Context(), b.store, endpoint, operator); n != 5 || err != nil {
+			b.Errorf("retried %d, want the 5 that the operator hasn't cancelled: %v", n, err)
+		}
+		time.Sleep(2 * time.Minute)
+		b.wantDeliveries(waybill.Succeeded, 5)
+	})
+}
+
+func TestADisabledEndpointKeepsItsOrder(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		b.options.Flow = &waybill.Flow{Ordered: true}
+		b.lookupErr = func(string) error { return ErrDeleted }
+		b.start()
+		b.fire(0, 5, "a")
+		time.Sleep(time.Minute)
+		b.wantDeliveries(waybill.Failed, 1)
+		b.wantDeliveries(waybill.Pending, 4)
+	})
 }
 
 var operator = ops.Action{By: "ann", Reason: "test"}

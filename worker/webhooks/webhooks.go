@@ -81,8 +81,9 @@ type Endpoint struct {
 	Secrets []string
 }
 
-// ErrDeleted is what your lookup function should return for a deleted or disabled endpoint. Its deliveries then fail
-// without a request, and without a call to [Options.GiveUp]. If the endpoint is enabled again, you can retry them.
+// ErrDeleted is what your lookup function should return for a deleted or disabled endpoint. Its deliveries are then
+// cancelled without a request, and without a call to [Options.GiveUp]. If the endpoint is enabled again, a retry with its
+// id as the target sends them. In an ordered flow, the first one fails instead, so that the others wait behind it.
 var ErrDeleted = errors.New("the endpoint is deleted")
 
 // NewSecret returns a random signing secret for an [Endpoint], in the format that Standard Webhooks libraries expect.
