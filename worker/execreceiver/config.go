@@ -50,7 +50,9 @@
 //
 // On Linux, the program's process group is also killed if the worker is. In that group, only a process that was started
 // in the very first moment of the run can survive. It still gets the whole payload, because standard input is filled
-// before the program starts, using a pipe, or a file for payloads over 1 MB.
+// before the program starts, using a pipe, or a file for payloads over 1 MB. Linux can't do that for the other groups of
+// the session, which a script creates with "set -m", or with timeout unless it has the flag --foreground. Those only end
+// with the worker if a container or systemd ends them, and can otherwise run beside the retry.
 //
 // On Linux, the program can't read the worker's environment through /proc. The price is that the worker doesn't produce
 // core dumps, and a debugger running as the same user can't attach to it. The program can still read the worker's
