@@ -41,8 +41,8 @@ const (
 //     ones for up to 10 seconds. Use [Except] or [Permanent] if that can happen.
 //   - A timeout that you report with [Except] only counts once the event is alone, because another event may have used
 //     up the time.
-//   - If a middleware returns an error, an outer one can't swallow it until an event is alone. The events that you
-//     report with [Except] are still logged, and still reach the hooks and the trace.
+//   - If a middleware swallows the error of a call, Waybill repeats its events in smaller calls until each is alone. The
+//     events that you report with [Except] are still logged, and still reach the hooks and the trace.
 //   - You can change a receiver from [On] to OnMany while it has a backlog. The waiting deliveries then gather too,
 //     unless they have been queued before or the receiver is ordered.
 //
@@ -115,9 +115,7 @@ func (m manyReceiver[T]) call(ctx context.Context, first *Delivery) error {
 	}
 	if len(events) > 0 {
 		exceptions, err := m.runAndBlame(ctx, passed, events)
-		if err != nil && len(failed) > 0 {
-			return fmt.Errorf("%w (%w)", err, many.ErrLeftOut)
-		} else if err != nil {
+		if err != nil {
 			return err
 		}
 		for i, err := range exceptions {

@@ -99,9 +99,6 @@ func Doubt(ctx context.Context, text string) error {
 	return err
 }
 
-// ErrLeftOut accompanies the error of a whole call if its receiver hasn't got all of the events.
-var ErrLeftOut = errors.New("the receiver didn't get all events of the call, because one can't be decoded")
-
 // Failures is the error of a call that says which of its deliveries have failed.
 type Failures struct {
 	ByIndex map[int]error // never empty

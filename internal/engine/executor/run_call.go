@@ -12,7 +12,6 @@ import (
 	"github.com/waybill-go/waybill/internal/ambient/many"
 	"github.com/waybill-go/waybill/internal/engine/record"
 	"github.com/waybill-go/waybill/internal/feature/calls"
-	"github.com/waybill-go/waybill/internal/text/secrets"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -33,6 +32,8 @@ type report struct {
 	hasSuccess bool
 	answers    []string // of the followers
 }
+
+const swallowedError = "a middleware has swallowed an error that may only concern some events: %v"
 
 var errNoResult = errors.New("the receiver or a middleware has panicked, or is still running")
 
@@ -137,15 +138,11 @@ func (e *Executor) callWithMany(ctx context.Context, r *run, receiver Handler) (
 	case err != nil, !started:
 		return nil, err
 	case swallowed != nil:
-		return nil, many.Unclear("a middleware has swallowed an error that may only concern some events: %v", *swallowed)
+		return nil, many.Unclear(swallowedError, *swallowed)
 	case said.failures != nil, many.IsUnclear(said.err):
 		return said, said.err
-	case errors.Is(said.err, many.ErrLeftOut):
-		return nil, many.Unclear("%v", said.err)
-	default: // the innermost middleware has overruled the receiver, as it may for a single event
-		e.failures.Warn("a middleware has swallowed the error of a whole call, so all of its events count as successes",
-			"receiver", r.receiver.Key, "events", len(said.answers)+1, "error", secrets.HideURLsIn(said.err))
-		return &report{failures: map[int]*failure{}, answers: said.answers}, nil
+	default: // the receiver may have stopped at its error, before it reached the other events
+		return nil, many.Unclear(swallowedError, said.err)
 	}
 }
 

@@ -144,18 +144,19 @@ func TestMiddlewareAgreesWithTheRecord(t *testing.T) {
 		"another middleware swallows the error of the commit": {
 			run: writesUpTo("", false), commit: refused, outer: swallow, calls: "abcd ab cd", states: allSucceed, stored: "abcd",
 		},
-		"the innermost middleware swallows a harmless error": {
+		"the innermost middleware swallows the error at which the receiver has stopped": {
 			run: func(ctx context.Context, names string, call int) error {
-				return errors.Join(writesUpTo("", false)(ctx, names, call), errors.New("some already existed"))
+				before, _, _ := strings.Cut(names, "c")
+				return errors.Join(writesUpTo("", false)(ctx, before, call), ifHas("c", errBad)(ctx, names, call))
 			},
-			inner: swallow, calls: "abcd", states: allSucceed, stored: "abcd",
+			inner: swallow, calls: "abcd ab cd c d", states: allSucceed, stored: "aabbd",
 		},
 		"the innermost middleware swallows an error, but the receiver hasn't got every event": {
 			options: waybill.Options{Flow: ordered()}, third: undecodable,
 			run: func(ctx context.Context, names string, call int) error {
 				return errors.Join(writesUpTo("", false)(ctx, names, call), errors.New("some already existed"))
 			},
-			inner: swallow, calls: "ab ab", states: "s1 s1 f1 p0", stored: "aabb",
+			inner: swallow, calls: "ab ab a b", states: "s1 s1 f1 p0", stored: "aaabbb",
 		},
 		"another middleware doesn't wait for the commit": {
 			run: writesUpTo("", false), commit: firstCommit(func() error { time.Sleep(2 * time.Second); return errBad }),
