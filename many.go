@@ -36,9 +36,9 @@ const (
 //     middleware doesn't call the receiver, its result only applies to that delivery.
 //   - If you wrap the store to change payloads, do so in Events as well as in Take.
 //   - If a split leaves an event alone on its last attempt, its failure doesn't count while the destination may be at
-//     fault, so that a brief outage doesn't fail it for good. That can take several minutes, or up to 32 backoffs.
-//   - Several bad events in a row look like an outage. The good events of their call then wait for a backoff, and later
-//     ones for up to 10 seconds. Use [Except] or [Permanent] if that can happen.
+//     fault, so that a brief outage doesn't fail it for good. That can take several minutes.
+//   - Several bad events in a row look like an outage. The good events of their call then wait for a backoff, so use
+//     [Except] or [Permanent] if that can happen.
 //   - A timeout that you report with [Except] only counts once the event is alone, because another event may have used
 //     up the time.
 //   - If a middleware swallows the error of a call, Waybill repeats its events in smaller calls until each is alone. The
@@ -46,26 +46,13 @@ const (
 //   - You can change a receiver from [On] to OnMany while it has a backlog. The waiting deliveries then gather too,
 //     unless they have been queued before or the receiver is ordered.
 //
-// After a call has failed twice, Waybill tries its first event alone. Once that has shown that the destination works,
-// it halves the call until the bad event is alone, and for the next minute, that worker halves the key's failed calls
-// right away. No pause is longer than Backoff.Base, so set that below a second if your destination often fails at
-// random.
+// Waybill pauses between the smaller calls, so lower Backoff.Base below a second if your destination often fails at
+// random. While a destination is busy or down, the backlog stays in large calls, but now and then an event is tried
+// alone, which uses up one of its attempts. If a destination never allows two requests in a row, a bad event can hold up
+// its key for minutes.
 //
-// A call that a busy destination refuses normally stays whole, so the requests that get through still carry many
-// events. If a pause of a second has been too short, the key pauses for two to ten seconds instead, and also before
-// each halving. If the destination never allows two requests in a row, a bad event can hold up its key for minutes. Bad
-// events in a row look like refusals too, so each of them costs a pause of a few seconds, which also delays new events.
-//
-// Waybill suspects an outage if an event fails on its own, and the rest of its call fails too. When that has happened
-// twice in a row, it stops splitting and keeps the backlog in large calls. Each key then waits for Backoff.Base, and
-// tries up to eight calls. It never waits for more than 10 seconds before it tries other events. Now and then it also
-// tries an event alone, which uses up one of that event's attempts. After a long outage, such an event waits for its
-// usual backoff, and the others for up to eight times Backoff.Base.
-//
-// If a call has been lost in two crashes, its first event runs alone, and the others run in calls of a tenth of the
-// size, which shrink again with each further crash. An event that crashes its worker on its own then waits for the
-// length of its lease, and unless the receiver is ordered, the others don't wait for it. With the quarantine, a trial
-// only ever has one event.
+// If a call keeps crashing its worker, its events run in smaller calls too. An event that crashes its worker on its own
+// then waits for the length of its lease, and unless the receiver is ordered, the others don't wait for it.
 func OnMany[T any](reg *Registry, key string, run func(ctx context.Context, events []T) error, opts ...Options) {
 	options := option(reg, key, opts)
 	options.MaxEvents = cmp.Or(options.MaxEvents, defaultMaxEvents)

@@ -11,10 +11,9 @@
 // endpoints aren't held up. docs/webhooks.md has the details. An endpoint also counts as down if it always times out on
 // a few particular payloads, so its other deliveries may have to wait until those are given up or cancelled.
 //
-// An invalid URL, a malformed secret and a blocked address are all treated as if the endpoint hadn't responded. Each
-// time, the endpoint is postponed by a tenth of the time that it has been down, but by at least a second and at most 15
-// minutes. A Retry-After header can ask for longer: up to 15 minutes for the endpoint, and up to an hour for that one
-// delivery.
+// An invalid URL, a malformed secret and a blocked address are all treated as if the endpoint hadn't responded. The
+// longer an endpoint has been down, the longer it is postponed, up to 15 minutes. A Retry-After header can also postpone
+// the one delivery for up to an hour.
 //
 // [httpreceiver]: https://pkg.go.dev/github.com/waybill-go/waybill/worker/httpreceiver
 package webhooks
