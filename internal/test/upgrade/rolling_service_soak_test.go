@@ -20,6 +20,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/process"
+	"github.com/waybill-go/waybill/internal/test/release"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/internal/test/stores"
 )
@@ -28,6 +29,8 @@ import (
 const fullShopTables = `
 CREATE TABLE orders (id varchar(100));
 CREATE TABLE mails (id varchar(100));
+CREATE TABLE receipts (n serial PRIMARY KEY, id varchar(100), placed_by varchar(100), seq int);
+CREATE TABLE shipments (n serial PRIMARY KEY, id varchar(100), placed_by varchar(100), seq int);
 CREATE TABLE ticks (unix_time bigint);
 CREATE TABLE bookings (n serial PRIMARY KEY, payment int, account int, stored_by varchar(100), booked_by varchar(100))`
 
@@ -51,13 +54,47 @@ func TestRollingUpgradeAndRollbackOfAWholeService(t *testing.T) {
 					s.awaitProgress()
 				}
 			}
-			payments := stopPaying()
-			s.finish(replicas, payments)
+			s.finish(replicas, replicas, stopPaying())
+		})
+	}
+}
 
-			s.expectEachPaymentOnceAndInOrder(payments)
-			s.expectCommittedOrders("Asynq tasks", s.query("SELECT id FROM mails"))
-			s.expectCommittedOrders("RabbitMQ messages", s.receive())
-			s.expectEachTimeOnce()
+// The same service has a separate API, relay and workers. Its own relay gives way to the stock relay once the workers
+// are upgraded, and comes back before they are rolled back, as the manual says.
+func TestRollingUpgradeAndRollbackWithASeparateAPIAndAStockRelay(t *testing.T) {
+	released, current := buildBoth(t, "fullshop")
+	programs := map[string]string{"old": released, "new": current}
+	bridge := release.Build(t, release.Checkout, "cmd/bridge")
+	for _, kind := range stores.Kinds() {
+		t.Run(kind.Name, func(t *testing.T) {
+			s := newFullShop(setup(t, kind.Name).load(recordingOfLastRelease), programs)
+			stopPaying := s.startPaying()
+			relay, workers := s.startAs("old", "relay"), []*process.Process{s.startAs("old", "worker"), s.startAs("old", "worker")}
+			poll.Until(t, "the first payment is booked", func() bool { return s.number("SELECT count(*) FROM bookings") > 0 })
+			api := s.start("old", "api")
+			s.awaitProgress()
+			s.migrate()
+			s.awaitProgress()
+
+			// The new process starts first, so both releases also have each role at the same time.
+			replace := func(old **process.Process, with *process.Process) {
+				s.awaitProgress()
+				s.terminate(*old)
+				*old = with
+				s.awaitProgress()
+			}
+			deploy := func(release string) {
+				replace(&relay, s.startAs(release, "relay"))
+				for i := range workers {
+					replace(&workers[i], s.startAs(release, "worker"))
+				}
+				replace(&api, s.start(release, "api"))
+			}
+			deploy("new")
+			stock := exec.Command(bridge, "relay", "--service", "shop", "--all-lanes", "--store", s.options.URL, "--backend", s.args[1])
+			replace(&relay, s.run("the stock relay", stock))
+			deploy("old")
+			s.finish([]*process.Process{api}, append(workers, api, relay), stopPaying())
 		})
 	}
 }
@@ -107,11 +144,8 @@ func (s *fullShop) number(query string) int {
 	return n
 }
 
-// start starts a replica, and waits until a task and a message of its own have arrived.
-func (s *fullShop) start(release string) *process.Process {
-	s.started++
-	name := fmt.Sprint(release, "-", s.started)
-	p, err := process.Start(exec.Command(s.programs[release], append([]string{name}, s.args...)...))
+func (s *fullShop) run(name string, cmd *exec.Cmd) *process.Process {
+	p, err := process.Start(cmd)
 	s.must(err)
 	s.Cleanup(func() {
 		p.Kill()
@@ -119,6 +153,19 @@ func (s *fullShop) start(release string) *process.Process {
 			s.Logf("the log of %s: %s", name, p.Log())
 		}
 	})
+	return p
+}
+
+func (s *fullShop) startAs(release string, role ...string) *process.Process {
+	s.started++
+	name := fmt.Sprint(release, "-", s.started)
+	return s.run(fmt.Sprint(name, role), exec.Command(s.programs[release], slices.Concat([]string{name}, s.args, role)...))
+}
+
+// start starts a replica that places orders, and waits until a task and a message of its own have arrived.
+func (s *fullShop) start(release string, role ...string) *process.Process {
+	p := s.startAs(release, role...)
+	name := fmt.Sprint(release, "-", s.started)
 	isOwn := func(id string) bool { return strings.HasPrefix(id, name+"/") }
 	poll.Until(s, "a task and a message of "+name+" have arrived", func() bool {
 		if !p.Running() {
@@ -196,6 +243,8 @@ func (s *fullShop) awaitProgress() {
 		want  int
 	}{
 		{"more payments are booked", rowsOf("bookings"), 2 * paymentsAhead}, // so some were also stored by these replicas
+		{"more receipts are written", rowsOf("receipts"), 20},
+		{"more orders are shipped", rowsOf("shipments"), 20},
 		{"more tasks have run", rowsOf("mails"), 50},
 		{"more messages have arrived", func() int { return len(s.receive()) }, 50},
 		{"the schedule has fired again", rowsOf("ticks"), 3},
@@ -208,9 +257,9 @@ func (s *fullShop) awaitProgress() {
 	}
 }
 
-// finish stops the replicas once Waybill has nothing left to do, apart from the schedule.
-func (s *fullShop) finish(replicas []*process.Process, lastPayment int) {
-	for _, p := range replicas {
+// finish stops all processes once Waybill has nothing left to do, apart from the schedule, and checks what they have done.
+func (s *fullShop) finish(placingOrders, all []*process.Process, lastPayment int) {
+	for _, p := range placingOrders {
 		p.Signal(syscall.SIGUSR1)
 		poll.Until(s, "the replica has stopped placing orders", func() bool { return p.Output() == "closed" })
 	}
@@ -220,9 +269,20 @@ func (s *fullShop) finish(replicas []*process.Process, lastPayment int) {
 	poll.Until(s, "all deliveries have finished", func() bool {
 		return s.number(fmt.Sprint("SELECT count(*) FROM new.delivery WHERE receiver <> 'clock' AND event_id > ", s.recordedUpTo)) == 0
 	})
-	for _, p := range replicas {
+	for _, p := range all {
 		s.terminate(p)
 	}
+	s.expectEachPaymentOnceAndInOrder(lastPayment)
+	s.expectCommittedOrders("Asynq tasks", s.query("SELECT id FROM mails"))
+	s.expectCommittedOrders("RabbitMQ messages", s.receive())
+	for _, table := range []string{"receipts", "shipments"} {
+		s.expectCommittedOrders(table, s.query("SELECT id FROM "+table))
+		s.equal("repeated "+table, s.query("SELECT id FROM "+table+" GROUP BY id HAVING count(*) > 1"), []string(nil))
+	}
+	s.equal("shipments that a later one has passed", s.query(`
+SELECT id FROM (SELECT id, seq, lag(seq) OVER (PARTITION BY placed_by ORDER BY n) AS previous FROM shipments) AS pairs
+ WHERE previous > seq`), []string(nil))
+	s.expectEachTimeOnce()
 }
 
 func (s *fullShop) expectEachPaymentOnceAndInOrder(payments int) {

@@ -1,9 +1,10 @@
 // Fullshop is one replica of a service with an Inbox, both Outboxes, a schedule and an ordered receiver, on any store.
 // It has to compile with the last release too.
 //
-//	fullshop NAME POSTGRES_URL|MYSQL_DSN|sqlite:PATH REDIS_URL RABBITMQ_URL
+//	fullshop NAME POSTGRES_URL|MYSQL_DSN|sqlite:PATH REDIS_URL RABBITMQ_URL [api|relay|worker]
 //
-// It places orders until it gets SIGUSR1, and then prints "closed". Everything else runs until SIGTERM.
+// Without a role, it has all three. The API doesn't declare any receiver. It places orders until it gets SIGUSR1, and
+// then prints "closed". Everything else runs until SIGTERM.
 package main
 
 import (
@@ -31,10 +32,12 @@ import (
 	waybillamqp "github.com/waybill-go/waybill/backend/amqp"
 	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/relay"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/mysql"
 	"github.com/waybill-go/waybill/store/postgres"
 	"github.com/waybill-go/waybill/store/sqlite"
+	"github.com/waybill-go/waybill/worker"
 )
 
 type (
@@ -42,11 +45,17 @@ type (
 		ID, Account int
 		StoredBy    string
 	}
-	tick struct{ Second int64 }
+	tick  struct{ Second int64 }
+	order struct {
+		PlacedBy string
+		N        int
+	}
 )
 
 var (
 	name, source, redisURL, rabbitURL = os.Args[1], os.Args[2], os.Args[3], os.Args[4]
+
+	role = strings.Join(os.Args[5:], "")
 
 	isPostgres = strings.HasPrefix(source, "postgres")
 )
@@ -84,6 +93,8 @@ func book(ctx context.Context, exec execFunc, p payment) error {
 	return err
 }
 
+func (o order) id() string { return fmt.Sprint(o.PlacedBy, "/", o.N) }
+
 func toEvent(message amqp.Delivery) (any, error) {
 	p := payment{StoredBy: name}
 	err := json.Unmarshal(message.Body, &p)
@@ -92,6 +103,19 @@ func toEvent(message amqp.Delivery) (any, error) {
 
 func registry() *waybill.Registry {
 	reg := waybill.NewRegistry("shop")
+	waybill.Declare[order](reg, "order.placed")
+	if role == "api" {
+		return reg
+	}
+	insertInto := func(table string) func(context.Context, execFunc, order) error {
+		return func(_ context.Context, exec execFunc, o order) error {
+			return exec(fmt.Sprintf("INSERT INTO %s (id, placed_by, seq) VALUES ('%s', '%s', %d)", table, o.id(), o.PlacedBy, o.N))
+		}
+	}
+	onTx(reg, "receipts", insertInto("receipts"), waybill.Options{})
+	onTx(reg, "shipments", insertInto("shipments"), waybill.Options{
+		Flow: &waybill.Flow{Key: waybill.KeyOf(func(o order) string { return o.PlacedBy }), Ordered: true},
+	})
 	waybill.Declare[payment](reg, "payment.made")
 	onTx(reg, "bookkeeping", book, waybill.Options{
 		Flow:    &waybill.Flow{Key: waybill.KeyOf(func(p payment) string { return fmt.Sprint(p.Account) }), Ordered: true},
@@ -124,37 +148,50 @@ func main() {
 	whileOpen, closeShop := signal.NotifyContext(ctx, syscall.SIGUSR1)
 	defer closeShop()
 	db, st := open(ctx)
-
-	inbox := must(waybillamqp.NewInbox(st, rabbitURL, "payments", toEvent))
+	queue := must(waybillasynq.Open(redisURL))
+	if role == "relay" {
+		must(0, must(relay.New(relay.Config{Store: st, Backend: queue})).Run(ctx))
+		return
+	}
 	messages := must(waybillamqp.NewOutbox(st, rabbitURL))
-	redis, config := must(asynq.ParseRedisURI(redisURL)), asynq.Config{Concurrency: 4, Queues: map[string]int{"mail": 1}}
-	tasks, server := must(waybillasynq.NewOutbox(st, redis, config)), asynq.NewServer(redis, config)
-	must(0, server.Start(tasks.Handler(asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
-		_, err := db.ExecContext(ctx, fmt.Sprintf("INSERT INTO mails VALUES ('%s')", task.Payload()))
-		return err
-	}))))
+	redis := must(asynq.ParseRedisURI(redisURL))
+	tasks := must(waybillasynq.NewOutbox(st, redis, config))
 
 	var running sync.WaitGroup
-	running.Go(func() { must(0, inbox.Run(ctx)) })
-	running.Go(func() { must(0, messages.Run(ctx)) })
-	running.Go(func() { must(0, tasks.Run(ctx)) })
-	running.Go(func() { must(0, bridge.Run(ctx, st, must(waybillasynq.Open(redisURL)), bridge.Options{Slots: 4})) })
-	for n := 1; whileOpen.Err() == nil; n++ {
+	defer running.Wait()
+	switch role {
+	case "":
+		running.Go(func() { must(0, bridge.Run(ctx, st, queue, bridge.Options{Slots: 4})) })
+	case "worker":
+		running.Go(func() { must(0, must(worker.New(worker.Config{Store: st, Backend: queue, Slots: 4})).Run(ctx)) })
+	}
+	if role != "api" {
+		inbox, server := must(waybillamqp.NewInbox(st, rabbitURL, "payments", toEvent)), asynq.NewServer(redis, config)
+		must(0, server.Start(tasks.Handler(asynq.HandlerFunc(func(ctx context.Context, task *asynq.Task) error {
+			_, err := db.ExecContext(ctx, fmt.Sprintf("INSERT INTO mails VALUES ('%s')", task.Payload()))
+			return err
+		}))))
+		defer server.Shutdown()
+		running.Go(func() { must(0, inbox.Run(ctx)) })
+		running.Go(func() { must(0, messages.Run(ctx)) })
+		running.Go(func() { must(0, tasks.Run(ctx)) })
+	}
+	for n := 1; role != "worker" && whileOpen.Err() == nil; n++ {
 		// A call can time out on a busy machine. That is no failure, because the table says which orders have committed.
-		if err := place(db, tasks, messages, fmt.Sprint(name, "/", n), n%5 != 0); err != nil {
+		if err := place(db, st, tasks, messages, order{name, n}); err != nil {
 			log.Print("ERROR place an order: ", err)
 		}
 		time.Sleep(40 * time.Millisecond)
 	}
 	fmt.Print("closed")
 	<-ctx.Done()
-	server.Shutdown()
-	running.Wait()
 }
 
-// place writes an order with its task and its message, and then commits them or rolls them back.
-func place(db *sql.DB, tasks *waybillasynq.Outbox, messages *waybillamqp.Outbox, id string, commit bool) error {
-	ctx := context.Background()
+var config = asynq.Config{Concurrency: 4, Queues: map[string]int{"mail": 1}}
+
+// place writes an order with its event, its task and its message. It rolls every fifth one back.
+func place(db *sql.DB, st store.Store, tasks *waybillasynq.Outbox, messages *waybillamqp.Outbox, o order) error {
+	ctx, id := context.Background(), o.id()
 	tx, err := db.Begin()
 	if err != nil {
 		return err
@@ -163,11 +200,14 @@ func place(db *sql.DB, tasks *waybillasynq.Outbox, messages *waybillamqp.Outbox,
 	if _, err := tx.Exec(fmt.Sprintf("INSERT INTO orders VALUES ('%s')", id)); err != nil {
 		return err
 	}
+	if _, err := st.Fire(ctx, waybill.FromSQL(tx), o); err != nil {
+		return err
+	}
 	if _, err := tasks.Enqueue(ctx, waybill.FromSQL(tx), asynq.NewTask("mail", []byte(id)), asynq.Queue("mail")); err != nil {
 		return err
 	}
 	err = messages.Publish(ctx, waybill.FromSQL(tx), "", "orders", true, false, amqp.Publishing{Body: []byte(id)})
-	if err != nil || !commit {
+	if err != nil || o.N%5 == 0 {
 		return err
 	}
 	return tx.Commit()
