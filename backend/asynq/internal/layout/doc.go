@@ -29,8 +29,8 @@
 //
 // # How the assumptions are checked
 //
-// Go can select a newer Asynq for a program than go.mod names. So Verify examines the linked library at
-// the start, without Redis. It cannot see what Asynq's server does. TestContract checks that too: it compares
+// Go can select a newer Asynq for a program than go.mod names. So Verify examines the linked client at
+// startup, without Redis. It cannot see what Asynq's server does. TestContract checks that too: it compares
 // this package with Asynq's client, server and Inspector on a real Redis. test-newest.sh runs it with the
 // newest Asynq. When that has passed, add the version to testedVersions.
 package layout

@@ -34,32 +34,6 @@ const (
 	serverStarted protowire.Number = 8
 )
 
-// fieldNumbers has the same fields by their names, for Verify.
-var fieldNumbers = map[string]protowire.Number{
-	"TaskMessage.type":           taskType,
-	"TaskMessage.payload":        taskPayload,
-	"TaskMessage.id":             taskID,
-	"TaskMessage.retried":        taskRetried,
-	"TaskMessage.unique_key":     taskLock,
-	"TaskMessage.retry":          taskMaxRetry,
-	"TaskMessage.error_msg":      taskError,
-	"TaskMessage.timeout":        taskTimeout,
-	"TaskMessage.deadline":       taskDeadline,
-	"TaskMessage.last_failed_at": taskFailedAt,
-	"TaskMessage.retention":      taskRetention,
-	"TaskMessage.completed_at":   taskCompletedAt,
-	"TaskMessage.group_key":      taskGroup,
-	"TaskMessage.headers":        taskHeaders,
-
-	"ServerInfo.host":        processHost,
-	"ServerInfo.pid":         processPID,
-	"ServerInfo.server_id":   processID,
-	"ServerInfo.concurrency": serverSlots,
-	"ServerInfo.queues":      serverQueues,
-	"ServerInfo.status":      serverStatus,
-	"ServerInfo.start_time":  serverStarted,
-}
-
 // The fields that protobuf itself defines, for an entry of a map and for a Timestamp.
 const (
 	entryKey         protowire.Number = 1

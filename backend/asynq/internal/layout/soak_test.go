@@ -26,7 +26,7 @@ func TestChangedAsynq(t *testing.T) {
 		},
 		"the key of leases": {
 			files: "internal/base/base.go", old: `+ "lease"`, new: `+ "leases"`,
-			run: "Verify", want: verify,
+			run: "Fetch", want: contract + "Fetch_leaves",
 		},
 		"a field of the hash": {
 			files: "internal/rdb/rdb.go", old: `"pending_since"`, new: `"since"`,

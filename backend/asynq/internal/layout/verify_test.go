@@ -3,7 +3,6 @@ package layout
 import (
 	"os"
 	"regexp"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -17,9 +16,6 @@ func TestVerifyFindsDifferences(t *testing.T) {
 			for _, c := range []*Command{&o.pending, &o.unique, &o.scheduledUnique} {
 				c.source = strings.ReplaceAll(c.source, old, new)
 			}
-			for i, word := range o.inspected {
-				o.inspected[i] = strings.ReplaceAll(word, old, new)
-			}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -30,17 +26,12 @@ func TestVerifyFindsDifferences(t *testing.T) {
 		"other quotes":        {rename(`"`, `'`), ""},
 		"a further argument":  {func(o *observation) { o.pending.args = append(o.pending.args, 1) }, ""},
 		"a further field":     {func(o *observation) { o.pending.args[0] = []byte(o.pending.task().withInteger(99, 1)) }, ""},
-		"a field's name":      {func(o *observation) { delete(o.fields, "ServerInfo.host") }, ""},
-		"a field's number":    {func(o *observation) { o.fields["TaskMessage.retried"] = 16 }, "retried has the number 16"},
 		"a further key":       {func(o *observation) { o.pending.keys = append(o.pending.keys, "new") }, "with the keys"},
 		"order of arguments":  {func(o *observation) { slices.Reverse(o.pending.args) }, "arguments"},
 		"another encoding":    {func(o *observation) { o.pending.args[0] = []byte("{}") }, "encodes"},
 		"the end of the list": {rename("LPUSH", "RPUSH"), "LPUSH"},
 		"a field of the hash": {rename(`"msg"`, `"body"`), `"msg"`},
-		"the result":          {rename(`"result"`, `"output"`), `"result"`},
 		"the lock":            {func(o *observation) { slices.Reverse(o.scheduledUnique.keys) }, "Unique"},
-		"the key of leases":   {rename(":lease", ":leases"), ":lease"},
-		"the key of servers":  {rename("asynq:servers", "asynq:nodes"), "asynq:servers"},
 		"a private field":     {func(o *observation) { o.readsOption = false }, "options"},
 	} {
 		o, err := observe()
@@ -51,30 +42,6 @@ func TestVerifyFindsDifferences(t *testing.T) {
 		switch err := o.difference(); {
 		case c.want == "" && err != nil, c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
-		}
-	}
-}
-
-func TestVerifyFindsEachField(t *testing.T) {
-	t.Parallel()
-	if found := registeredFields(); len(found) != len(fieldNumbers) {
-		t.Errorf("Asynq has only %v: correct the names in fieldNumbers", found)
-	}
-}
-
-func TestErrorNamesLinkedVersion(t *testing.T) {
-	t.Parallel()
-	with := func(dep *debug.Module) *debug.BuildInfo {
-		return &debug.BuildInfo{Deps: []*debug.Module{{Path: module + "mon", Version: "v0.7.2"}, dep}}
-	}
-	fork := &debug.Module{Path: "example.com/fork", Version: "v1.0.0"}
-	for want, build := range map[string]*debug.BuildInfo{
-		"this release of github.com/hibiken/asynq":            nil,
-		"github.com/hibiken/asynq v0.99.0":                    with(&debug.Module{Path: module, Version: "v0.99.0"}),
-		"github.com/hibiken/asynq => example.com/fork v1.0.0": with(&debug.Module{Path: module, Replace: fork}),
-	} {
-		if got := linkedAsynq(build); got != want {
-			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
