@@ -20,7 +20,7 @@
 //	fetch.go    How a server changes the keys when it fetches, completes and releases a task.
 //	feed.go     The same, for the tasks of Asynq's own server.
 //	dequeue.go  Two scripts of that server, and the private field with its slots. VerifyServer checks how it fetches.
-//	server.go   The entry that shows a server in Asynq's tools.
+//	servers.go  The key that lists the running servers.
 //	copies.go   A server keeps the headers of a task and unknown fields of its hash.
 //	list.go     The order in which the Inspector lists tasks, and how it describes them.
 //	private.go  One private field and three private types.

@@ -2,7 +2,6 @@ package layout
 
 import (
 	"strconv"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -23,22 +22,12 @@ const (
 	taskCompletedAt protowire.Number = 13
 	taskGroup       protowire.Number = 14
 	taskHeaders     protowire.Number = 15
-
-	processHost protowire.Number = 1
-	processPID  protowire.Number = 2
-	processID   protowire.Number = 3
-
-	serverSlots   protowire.Number = 4
-	serverQueues  protowire.Number = 5
-	serverStatus  protowire.Number = 7
-	serverStarted protowire.Number = 8
 )
 
-// The fields that protobuf itself defines, for an entry of a map and for a Timestamp.
+// The fields that protobuf itself defines for an entry of a map.
 const (
-	entryKey         protowire.Number = 1
-	entryValue       protowire.Number = 2
-	timestampSeconds protowire.Number = 1
+	entryKey   protowire.Number = 1
+	entryValue protowire.Number = 2
 )
 
 // encoded is a protobuf message. Of a field that occurs twice, Asynq uses the last one. So adding a
@@ -89,10 +78,6 @@ func (m encoded) withHeader(name, value string) encoded {
 
 func (m encoded) withInteger(number protowire.Number, value int64) encoded {
 	return protowire.AppendVarint(protowire.AppendTag(m, number, protowire.VarintType), uint64(value))
-}
-
-func (m encoded) withTime(number protowire.Number, value time.Time) encoded {
-	return m.withBytes(number, encoded{}.withInteger(timestampSeconds, value.Unix()))
 }
 
 // hasTypeLua defines hasType(task, name). It compares only the start of the encoding, because Asynq writes
