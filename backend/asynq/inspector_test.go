@@ -3,7 +3,6 @@ package asynq_test
 import (
 	"database/sql"
 	"errors"
-	"fmt"
 	"reflect"
 	"slices"
 	"testing"
@@ -211,22 +210,20 @@ func TestInspectorFindsTasksOfEarlierReleases(t *testing.T) {
 		if b.db.Name == "mysql" {
 			b.Skip("no release without ids in dedupe_key has run on MySQL")
 		}
-		for round := range 2 { // an earlier release can still run
-			later := hibiken.NewTask("ok", nil, hibiken.ProcessIn(time.Hour))
-			states := map[string]string{}
-			for _, state := range []string{"archived", "scheduled"} {
-				_, err := b.inspector.ArchiveAllScheduledTasks(b.queue)
-				if len(states) > 0 {
-					b.ok(err)
-				}
-				states[b.enqueue(later).ID], states[b.enqueue(later, hibiken.TaskID(fmt.Sprint(state, round))).ID] = state, state
+		later := hibiken.NewTask("ok", nil, hibiken.ProcessIn(time.Hour))
+		states := map[string]string{}
+		for _, state := range []string{"archived", "scheduled"} {
+			_, err := b.inspector.ArchiveAllScheduledTasks(b.queue)
+			if len(states) > 0 {
+				b.ok(err)
 			}
-			b.db.Exec("UPDATE #event SET dedupe_key = NULL")
-			for id, state := range states {
-				b.wantState(id, state)
-				b.ok(b.inspector.DeleteTask(b.queue, id))
-				b.wantState(id, "none")
-			}
+			states[b.enqueue(later).ID], states[b.enqueue(later, hibiken.TaskID(state)).ID] = state, state
+		}
+		b.db.Exec("UPDATE #event SET dedupe_key = NULL")
+		for id, state := range states {
+			b.wantState(id, state)
+			b.ok(b.inspector.DeleteTask(b.queue, id))
+			b.wantState(id, "none")
 		}
 	})
 }

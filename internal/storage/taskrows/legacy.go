@@ -9,22 +9,17 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
-// Releases from before the Asynq Inspector recorded tasks without a label, so no index finds them by their id.
-// The Inspector reads them once, and later only the rows that were added.
-
-func (t Table) Unlabelled(
-	ctx context.Context, receiver string, archived bool, after int64,
-) (events []int64, last int64, err error) {
-	lastSQL := feature.SQL(t.db).lastDelivery
+// Unlabelled returns the events without a label of a receiver's owed or archived rows. Releases from before the Asynq
+// Inspector recorded such tasks, and no index finds them by their id.
+func Unlabelled(ctx context.Context, db sqldb.Tables, receiver string, archived bool) (events []int64, err error) {
+	text := feature.SQL(db).unlabelledOwed
 	if archived {
-		lastSQL = feature.SQL(t.db).lastHistory
+		text = feature.SQL(db).unlabelledArchived
 	}
-	var largest []int64
-	args := named.Args{"receiver": receiver, "after": after}
-	search := sqldb.Query(&events, scan.One, feature.SQL(t.db).unlabelled(archived, after), args)
+	search := sqldb.Query(&events, scan.One, text, named.Args{"receiver": receiver})
 	search.Long = true
-	if err := t.db.PlannedForArgs().Read(ctx, sqldb.Query(&largest, scan.One, lastSQL), search); err != nil {
-		return nil, 0, fmt.Errorf("look for tasks of earlier releases: %w", err)
+	if err := db.PlannedForArgs().Read(ctx, search); err != nil {
+		return nil, fmt.Errorf("look for tasks of earlier releases: %w", err)
 	}
-	return events, largest[0], nil
+	return events, nil
 }

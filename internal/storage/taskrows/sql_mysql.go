@@ -61,9 +61,8 @@ SELECT receiver, min(error), max(event_id) FROM waybill_history FORCE INDEX (PRI
 	},
 
 	// Each task in MySQL has a label.
-	unlabelled:   func(bool, int64) string { return `SELECT 0 FROM DUAL WHERE false` },
-	lastDelivery: `SELECT 0`,
-	lastHistory:  `SELECT 0`,
+	unlabelledOwed:     `SELECT 0 FROM DUAL WHERE false`,
+	unlabelledArchived: `SELECT 0 FROM DUAL WHERE false`,
 
 	queued: queuedSQL(`
 SELECT d.id, attempts, event_id, uid, payload, headers, e.recorded_at

@@ -68,9 +68,9 @@ SELECT receiver, error, max(event_id) FROM waybill.history
  GROUP BY error` + examplesByError
 	},
 
-	unlabelled:   postgresUnlabelled,
-	lastDelivery: `SELECT COALESCE(max(id), 0) FROM waybill.delivery`,
-	lastHistory:  `SELECT COALESCE(max(id), 0) FROM waybill.history`,
+	unlabelledOwed: `SELECT event_id FROM waybill.delivery WHERE ` + postgresUnlabelled,
+	unlabelledArchived: `SELECT event_id FROM waybill.history WHERE ` +
+		Archived.SQL(stored.PostgresOwnKey, stored.PostgresEndKey) + ` AND ` + postgresUnlabelled,
 
 	queued:         queuedSQL(postgresQueued).read,
 	mayReadHistory: allowedIf(`SELECT has_table_privilege(/*name*/'waybill.history', 'SELECT')`),
@@ -130,15 +130,4 @@ SELECT * FROM queued
  WHERE (SELECT COALESCE(sum(octet_length(payload::text)), 0) + COALESCE(sum(octet_length(headers::text)), 0)
           FROM queued) <= @max_bytes::bigint`
 
-func postgresUnlabelled(archived bool, after int64) string {
-	source, condition := `waybill.delivery`, `true`
-	if archived {
-		source, condition = `waybill.history`, Archived.SQL(stored.PostgresOwnKey, stored.PostgresEndKey)
-	}
-	if after > 0 { // OFFSET leaves the planner only the primary key
-		source = `(SELECT * FROM ` + source + ` WHERE id > @after::bigint ORDER BY id OFFSET 0) AS newer`
-	}
-	return `
-SELECT event_id FROM ` + source + ` WHERE ` + condition + ` AND receiver = @receiver::text AND id > @after::bigint
-   AND (SELECT dedupe_key IS NULL FROM waybill.event AS e WHERE e.id = event_id)`
-}
+const postgresUnlabelled = `receiver = @receiver::text AND (SELECT dedupe_key IS NULL FROM waybill.event AS e WHERE e.id = event_id)`

@@ -73,9 +73,9 @@ SELECT receiver, error, max(event_id) FROM waybill_history NOT INDEXED
  GROUP BY error` + examplesByError
 	},
 
-	unlabelled:   sqliteUnlabelled,
-	lastDelivery: `SELECT COALESCE(max(id), 0) FROM waybill_delivery`,
-	lastHistory:  `SELECT COALESCE(max(id), 0) FROM waybill_history`,
+	unlabelledOwed: `SELECT event_id FROM waybill_delivery NOT INDEXED WHERE ` + sqliteUnlabelled,
+	unlabelledArchived: `SELECT event_id FROM waybill_history INDEXED BY waybill_history_failed WHERE ` +
+		SQLiteInState(Archived) + ` AND ` + sqliteUnlabelled,
 
 	queued:         noneQueued,
 	mayReadHistory: alwaysAllowed,
@@ -110,16 +110,4 @@ SELECT id, headers FROM waybill_event WHERE id = (SELECT event_id FROM waybill_d
 // SQLiteInState is the condition for the rows of a state.
 func SQLiteInState(state State) string { return `(` + anyOf(conditionsInMicroseconds(state)) + `)` }
 
-func sqliteUnlabelled(archived bool, after int64) string {
-	table, condition := `waybill_delivery`, `true`
-	index := `NOT INDEXED` // leaves the primary key
-	if archived {
-		table, condition = `waybill_history`, SQLiteInState(Archived)
-		if after == 0 {
-			index = `INDEXED BY waybill_history_failed`
-		}
-	}
-	return `
-SELECT event_id FROM ` + table + ` ` + index + ` WHERE ` + condition + ` AND receiver = @receiver AND id > @after
-   AND (SELECT dedupe_key IS NULL FROM waybill_event AS e WHERE e.id = event_id)`
-}
+const sqliteUnlabelled = `receiver = @receiver AND (SELECT dedupe_key IS NULL FROM waybill_event AS e WHERE e.id = event_id)`

@@ -41,8 +41,7 @@ type statements struct {
 
 	failedExamples func(hasFailed string) string
 
-	unlabelled                func(archived bool, after int64) string
-	lastDelivery, lastHistory string // return the largest id of that table, or 0
+	unlabelledOwed, unlabelledArchived string // return the events of @receiver's rows that lack a dedupe key
 
 	queued         queuedReader
 	mayReadHistory permission

@@ -14,9 +14,6 @@ import (
 type Rows interface {
 	// Find returns the ids of the events that can be a task. It reads them by indexes.
 	Find(ctx context.Context, search Search) ([]int64, error)
-	// Unlabelled returns the events without a label of a receiver's owed or archived rows. It reads
-	// the rows after a position in their table, and also returns the table's last position.
-	Unlabelled(ctx context.Context, receiver string, archived bool, after int64) (events []int64, last int64, err error)
 	// List returns the first rows by Entry.At and id. A negative limit is no limit.
 	List(ctx context.Context, selection Selection, limit int) ([]Entry, error)
 	Count(ctx context.Context, selection Selection) (int, error)
