@@ -86,29 +86,25 @@ func (s *statements) rowsOf(state State) (id, from string) {
 	return `id`, s.owed
 }
 
-// entries selects the id and the time of the rows of @receiver in a state. end follows the query of each index.
-func (s *statements) entries(state State, end string) string {
+// list selects the id and the time of the first @limit rows of @receiver in a state.
+func (s *statements) list(state State) string {
+	const end = ` ORDER BY 2, 1 LIMIT @limit`
 	id, from := s.rowsOf(state)
 	var queries []string
 	for _, c := range s.conditions(state) {
 		queries = append(queries, `SELECT * FROM (SELECT `+id+`, `+c.At+` FROM `+from+c.SQL+end+`) AS part`)
 	}
-	return `(` + strings.Join(queries, ` UNION ALL `) + `) AS entries` + end
+	return `SELECT * FROM (` + strings.Join(queries, ` UNION ALL `) + `) AS entries` + end
 }
 
 func (t Table) List(ctx context.Context, s Selection, limit int) ([]Entry, error) {
 	if limit < 0 {
 		limit = math.MaxInt
 	}
-	text := `SELECT * FROM ` + feature.SQL(t.db).entries(s.State, ` ORDER BY 2, 1 LIMIT @limit`)
+	text := feature.SQL(t.db).list(s.State)
 	read := func(r scan.Row, e *Entry) error { return r.Scan(&e.ID, scan.Time(&e.At)) }
 	args := named.Args{"receiver": s.Receiver, "limit": limit}
 	return sqldb.Find(ctx, t.db.Searching(), "list tasks", read, text, args)
-}
-
-func (t Table) Count(ctx context.Context, s Selection) (int, error) {
-	text := `SELECT count(*) FROM ` + feature.SQL(t.db).entries(s.State, ``)
-	return sqldb.FindOne(ctx, t.db.Searching(), "count tasks", scan.One[int], text, named.Args{"receiver": s.Receiver})
 }
 
 func (t Table) Rewrite(ctx context.Context, delivery int64, payload, headers string) (bool, error) {

@@ -16,7 +16,6 @@ type Rows interface {
 	Find(ctx context.Context, search Search) ([]int64, error)
 	// List returns the first rows by Entry.At and id. A negative limit is no limit.
 	List(ctx context.Context, selection Selection, limit int) ([]Entry, error)
-	Count(ctx context.Context, selection Selection) (int, error)
 	// Move makes rows Pending, Archived or Deleted if they are still in the selection, and returns
 	// their ids. They keep their retries and their last error, and become due in the order of ids.
 	// A row stays settled if its first unique key is in use. It loses the second one if that is in use.
