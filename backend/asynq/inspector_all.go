@@ -72,8 +72,6 @@ func (i *Inspector) RunAllArchivedTasks(queue string) (int, error) {
 func (i *Inspector) moveAll(
 	queue string, from, to taskrows.State, inRedis func(queue string) (int, error),
 ) (moved int, err error) {
-	i.readAhead.clear() // so that it isn't updated for each task
-	defer i.readAhead.clear()
 	ctx := context.Background()
 	if err := i.checkService(ctx, i.rows, queue); err != nil {
 		return 0, prefixed(err)

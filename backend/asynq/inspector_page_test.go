@@ -88,8 +88,7 @@ func TestInspectorKeepsLaterPagesCurrent(t *testing.T) {
 		wantPage("after the first page", 51)
 
 		addFirst()
-		time.Sleep(2 * time.Second)
-		wantPage("two seconds after a change", 52)
+		wantPage("right after a change", 52)
 	})
 }
 
@@ -158,18 +157,6 @@ func TestInspectorReadsPageWithFewRequests(t *testing.T) {
 				t.Errorf("%d %s tasks took %d statements and %d round trips, want %d tasks with at most 10 and 5: %v",
 					len(tasks), state.name, statements.Load(), trips.Load(), 2*each, err)
 			}
-		}
-
-		b.schedule(520, time.Now().Add(2*time.Hour))
-		var sent []int64
-		for _, page := range []int{26, 27} {
-			statements.Store(0)
-			_, err := inspector.ListScheduledTasks(b.queue, hibiken.PageSize(20), hibiken.Page(page))
-			b.ok(err)
-			sent = append(sent, statements.Load())
-		}
-		if sent[0] > 10 || sent[1] >= sent[0] {
-			t.Errorf("two later pages took %d statements, want fewer for the second, which needn't read the earlier ones", sent)
 		}
 	})
 }

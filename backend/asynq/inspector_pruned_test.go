@@ -2,6 +2,7 @@ package asynq_test
 
 import (
 	"maps"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -83,4 +84,28 @@ func TestQueueInfoCostDoesNotGrowWithPrunedTasks(t *testing.T) {
 			t.Errorf("Redis ran %d commands for 1,100 pruned tasks, and %d for 3,000", few, many)
 		}
 	})
+}
+
+// redisWork returns how many commands Redis has run during f, including those in scripts.
+func (b *inspectBundle) redisWork(f func()) int {
+	b.Helper()
+	b.ok(b.redis.ConfigResetStat(b.Context()).Err())
+	f()
+	_, rest, _ := strings.Cut(b.redis.Info(b.Context(), "stats").Val(), "total_commands_processed:")
+	number, _, _ := strings.Cut(rest, "\r")
+	n, err := strconv.Atoi(number)
+	b.ok(err)
+	return n
+}
+
+// repeat duplicates a task in a sorted set under the ids from 1 to n, which is much faster than enqueuing as many.
+func (b *inspectBundle) repeat(state, id string, n int) {
+	b.Helper()
+	b.ok(b.redis.Eval(b.Context(), `
+		local fields, at = redis.call("HGETALL", KEYS[1] .. "t:" .. ARGV[2]), redis.call("ZSCORE", KEYS[1] .. ARGV[1], ARGV[2])
+		for id = 1, ARGV[3] do
+			redis.call("HSET", KEYS[1] .. "t:" .. id, unpack(fields))
+			redis.call("ZADD", KEYS[1] .. ARGV[1], at + id, id)
+		end
+		return 0`, []string{"asynq:{" + b.queue + "}:"}, state, id, n).Err())
 }
