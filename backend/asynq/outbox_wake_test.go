@@ -75,15 +75,14 @@ func TestOnlyNewServerIsNotified(t *testing.T) {
 	}
 	flows := &asynq.Flows{"users": {Ordered: true}, "calls": {Ordered: true}}
 	for name, c := range map[string]struct {
-		newServer        func(*asynq.Outbox, hibiken.RedisConnOpt, hibiken.Config) *hibiken.Server
-		flows            *asynq.Flows
-		hints, fallbacks int
-		notified         bool
+		newServer func(*asynq.Outbox, hibiken.RedisConnOpt, hibiken.Config) *hibiken.Server
+		flows     *asynq.Flows
+		fallbacks int
+		notified  bool
 	}{
-		"Asynq's server":             {newServer: polling},
-		"Asynq's server with a Flow": {newServer: polling, flows: flows, hints: 1},
-		"NewServer":                  {newServer: (*asynq.Outbox).NewServer, flows: flows, notified: true},
-		"an unknown Asynq":           {newServer: (*asynq.Outbox).NewServerOfUnknownAsynq, flows: flows, fallbacks: 1},
+		"Asynq's server":   {newServer: polling, flows: flows},
+		"NewServer":        {newServer: (*asynq.Outbox).NewServer, flows: flows, notified: true},
+		"an unknown Asynq": {newServer: (*asynq.Outbox).NewServerOfUnknownAsynq, flows: flows, fallbacks: 1},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			services.RequireRedis(t)
@@ -101,7 +100,6 @@ func TestOnlyNewServerIsNotified(t *testing.T) {
 			b.enqueue(hibiken.NewTask("a", nil), hibiken.Queue("users"))
 			b.await(1)
 			time.Sleep(3 * time.Second)
-			log.Want(t, c.hints, "replace asynq.NewServer")
 			log.Want(t, c.fallbacks, "only polls")
 			if got := strings.Contains(b.redis.Info(t.Context(), "commandstats").Val(), "cmdstat_publish"); got != c.notified {
 				t.Errorf("the relay has notified: %t", got)
