@@ -1,72 +1,36 @@
 package asynq
 
 import (
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // A server's plain tasks take the same slots as its recorded ones, but leave nothing in the database. So its heartbeat
 // reports them, or the planner would advise slots for the recorded tasks alone. A few short ones, as from Asynq's
-// Scheduler, don't change that advice. What counts is the slot time in the busiest minute of each kind.
-
-const (
-	// Plain tasks matter from this share of the recorded ones' slot time, and from this much of it in a minute.
-	leastPlainShare = 0.1
-	leastPlainTime  = 3 * time.Second
-	// peakLasts is the period that the planner replays.
-	peakLasts = 7 * 24 * time.Hour
-)
+// Scheduler, don't change that advice, so plain tasks only matter from this share of the recorded ones' slot time.
+const leastPlainShare = 0.05
 
 // slotUse measures the slot time of a server's tasks.
 type slotUse struct {
-	mu              sync.Mutex
-	plain, recorded busiestMinute
-	plainTasks      int64
+	plain, recorded atomic.Int64 // in microseconds
+	plainTasks      atomic.Int64
 }
 
 // ended adds a task that has just ended.
 func (u *slotUse) ended(started time.Time, isRecorded bool) {
-	now := time.Now()
-	u.mu.Lock()
-	defer u.mu.Unlock()
+	took := time.Since(started).Microseconds()
 	if isRecorded {
-		u.recorded.add(started, now)
+		u.recorded.Add(took)
 		return
 	}
-	u.plain.add(started, now)
-	u.plainTasks++
+	u.plain.Add(took)
+	u.plainTasks.Add(1)
 }
 
 // plainRate returns the plain tasks per second since a time before the first, or 0 if they hardly took any slot time.
 func (u *slotUse) plainRate(since time.Time) float64 {
-	now := time.Now()
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	plain := u.plain.at(now)
-	if plain < leastPlainTime || plain.Seconds() < leastPlainShare*u.recorded.at(now).Seconds() {
+	if float64(u.plain.Load()) <= leastPlainShare*float64(u.recorded.Load()) {
 		return 0
 	}
-	return float64(u.plainTasks) / max(1, now.Sub(since).Seconds())
-}
-
-// busiestMinute finds the most slot time of the tasks that ended in one minute.
-type busiestMinute struct {
-	began, peakAt time.Time
-	current, peak time.Duration
-}
-
-func (m *busiestMinute) add(started, now time.Time) {
-	if now.Sub(m.began) >= time.Minute {
-		m.began, m.current = now, 0
-	}
-	if m.current += min(now.Sub(started), time.Minute); m.current >= m.at(now) {
-		m.peak, m.peakAt = m.current, now
-	}
-}
-
-func (m *busiestMinute) at(now time.Time) time.Duration {
-	if now.Sub(m.peakAt) > peakLasts {
-		return 0
-	}
-	return m.peak
+	return float64(u.plainTasks.Load()) / max(1, time.Since(since).Seconds())
 }
