@@ -26,9 +26,6 @@ func (b *Backend) Check(ctx context.Context, queue string) error {
 	if err := b.checkSettings(ctx); err != nil {
 		return err
 	}
-	if err := b.queue(queue).CheckKey(ctx); err != nil {
-		return prefixed(err)
-	}
 	return ready.TryQueue(ctx, func(role ready.Role) error { return b.checkScripts(ctx, queue, role) })
 }
 
@@ -40,16 +37,8 @@ func (b *Backend) checkSettings(ctx context.Context) error {
 	if version := b.info(ctx, "server", "redis_version"); tooOld(version) {
 		return fmt.Errorf("asynq: Redis %s is too old: use 6.2 or later", version)
 	}
-	policy := b.evictionPolicy(ctx)
-	if ctx.Err() != nil || b.settingsRead.Swap(true) {
-		return nil
-	}
-	switch policy {
-	case "noeviction":
-	case "":
-		b.log.Warn("cannot read the maxmemory-policy of Redis: " +
-			"prefer noeviction, because other policies can delay deliveries")
-	default:
+	policy := b.info(ctx, "memory", "maxmemory_policy")
+	if ctx.Err() == nil && !b.settingsRead.Swap(true) && policy != "" && policy != "noeviction" {
 		b.log.Warn("a full Redis evicts keys, which can delay deliveries: prefer the maxmemory-policy noeviction",
 			"policy", policy)
 	}
@@ -64,13 +53,6 @@ func (b *Backend) info(ctx context.Context, section, field string) string {
 		}
 	}
 	return ""
-}
-
-func (b *Backend) evictionPolicy(ctx context.Context) string {
-	if policy := b.info(ctx, "memory", "maxmemory_policy"); policy != "" {
-		return policy
-	}
-	return b.client.ConfigGet(ctx, "maxmemory-policy").Val()["maxmemory-policy"]
 }
 
 // tooOld reports whether the version lacks a command that Asynq's scripts use. It returns

@@ -2,7 +2,6 @@ package asynq_test
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strings"
 	"testing"
@@ -41,10 +40,6 @@ func TestCheck(t *testing.T) {
 			check(b, "crm", "")
 			log.Want(t, warnings, "level=WARN", policy)
 		}
-		if err := admin.Set(t.Context(), "asynq:{other}:pending", "x", 0).Err(); err != nil {
-			t.Fatal(err)
-		}
-		check(b, "other", "is a string")
 		check(open(t, connect(t, strings.Replace(server.URL, "default:", "default:x", 1))), "mail", "disabled: correct the user and password")
 		server.Kill()
 		_, address, _ := strings.Cut(server.URL, "@")
@@ -52,27 +47,16 @@ func TestCheck(t *testing.T) {
 	})
 }
 
-// Managed servers hide their settings from INFO, from CONFIG or from both.
-func TestCheckWarnsAboutHiddenPolicy(t *testing.T) {
+// Managed servers hide their settings.
+func TestCheckAcceptsHiddenSettings(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		server := services.OwnRedis(t)
-		for _, c := range []struct {
-			user     string
-			rules    []string
-			warnings int
-		}{
-			{"without-config", []string{"-config"}, 0},
-			{"without-info", []string{"-info"}, 0},
-			{"without-both", []string{"-info", "-config"}, 1},
-		} {
-			logger, log := logtest.New()
-			b := open(t, connect(t, allow(t, server, c.user, c.rules...)), asynq.Options{Logger: logger})
-			if err := errors.Join(b.Check(t.Context(), "mail"), b.Check(t.Context(), "mail")); err != nil {
-				t.Errorf("%s: %v", c.user, err)
-			}
-			log.Want(t, c.warnings, "level=WARN", "noeviction")
+		logger, log := logtest.New()
+		b := open(t, connect(t, allow(t, services.OwnRedis(t), "managed", "-info", "-config")), asynq.Options{Logger: logger})
+		if err := b.Check(t.Context(), "mail"); err != nil {
+			t.Error(err)
 		}
+		log.Want(t, 0, "level=WARN")
 	})
 }
 

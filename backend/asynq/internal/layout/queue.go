@@ -3,7 +3,6 @@ package layout
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -127,17 +126,6 @@ func EachPending(ctx context.Context, client redis.UniversalClient, queues []str
 		pending[i] = answer.Val() > 0
 	}
 	return pending, err
-}
-
-// CheckKey returns an error if another program uses the key of the pending tasks. It accepts a key
-// that it cannot read.
-func (q Queue) CheckKey(ctx context.Context) error {
-	list := q.stateKey(Pending)
-	kind, err := q.client.Type(ctx, list).Result()
-	if err == nil && kind != "none" && kind != "list" {
-		return fmt.Errorf("the Redis key %s is a %s, not a list of Asynq: delete it or use another queue", list, kind)
-	}
-	return nil
 }
 
 // TryEnqueue tries the commands that enqueue an ordinary message. It returns the first that Redis
