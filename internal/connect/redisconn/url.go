@@ -111,23 +111,6 @@ var newOptions = []string{
 	"conn_max_lifetime_jitter", "pipeline_pool_size", "pipeline_read_buffer_size", "pipeline_write_buffer_size",
 }
 
-// ofOtherClients has the remedies for options of clients in other languages.
-var ofOtherClients = map[string]string{
-	"ssl_cert_reqs":          "remove it, and write skip_verify=true if the certificate must not be checked",
-	"ssl_check_hostname":     "write server_name_indication=NAME, or skip_verify=true",
-	"ssl_ca_certs":           "write cacertfile",
-	"ssl_certfile":           "write certfile",
-	"ssl_keyfile":            "write keyfile",
-	"ssl":                    "remove it, and begin the URL with rediss for TLS",
-	"tls":                    "remove it, and begin the URL with rediss for TLS",
-	"timeout":                "write read_timeout",
-	"socket_timeout":         "write read_timeout",
-	"socket_connect_timeout": "write dial_timeout",
-	"max_connections":        "write pool_size",
-	"username":               "write user:password@ before the host",
-	"password":               "write :password@ before the host",
-}
-
 // options passes the address to a parser of go-redis. Its errors are not used, because they quote values.
 func options[T any](a *address, parser func(string) (*T, error)) (*T, error) {
 	if o, err := parser(a.url()); err == nil {
@@ -176,7 +159,7 @@ func (a *address) translate(name string, accepts func(values ...string) bool) er
 		a.query.Del(name)
 		return nil
 	default:
-		return errors.New("it is unknown: " + cmp.Or(ofOtherClients[name], "remove it"))
+		return errors.New("it is unknown: remove it, or use go-redis's name for it, such as read_timeout, pool_size or skip_verify")
 	}
 	text, err := translate(values[len(values)-1])
 	a.query.Set(name, text)

@@ -87,7 +87,6 @@ func TestErrorNamesTheOption(t *testing.T) {
 	t.Parallel()
 	for _, base := range []string{"rediss://:secret@a?", "rediss-cluster://:secret@a,b?", "rediss-sentinel://:secret@a?master=m&"} {
 		for option, want := range map[string]string{
-			"ssl_cert_reqs=none":  `"ssl_cert_reqs": it is unknown: remove it, and write skip_verify=true`,
 			"family=secret":       `"family": it is unknown: remove it`,
 			"read_timeout=secret": `"read_timeout": write a duration`,
 			"pool_size=secret":    `"pool_size": write a whole number`,
