@@ -31,9 +31,3 @@ func (i *Inbox) HoldAfterLoss(ctx context.Context) (hold time.Duration) {
 	(&inboxRun{Inbox: i}).ask(ctx, func(s *session) { hold = holdAfterLoss(s.conn.Properties) })
 	return hold
 }
-
-// LargestBody reports what an Outbox would find out about the Inbox's queue.
-func (i *Inbox) LargestBody(ctx context.Context) (bytes int, found bool) {
-	(&inboxRun{Inbox: i}).ask(ctx, func(s *session) { bytes, found = s.largestBody(ctx, i.queue) })
-	return bytes, found
-}

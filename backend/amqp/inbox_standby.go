@@ -124,12 +124,11 @@ func (r *inboxReader) trySubscribeAlone(ctx context.Context, seen *standby) erro
 func (r *inboxRun) mustStay(ctx context.Context) bool {
 	if !r.isKept && !r.isAutoDelete {
 		r.ask(ctx, func(s *session) {
-			queue, err := s.describe(ctx, r.queue, "auto_delete")
-			if err != nil {
+			var err error
+			if r.isAutoDelete, err = s.deletesItself(ctx, r.queue); err != nil {
 				r.log.WarnContext(ctx, "the inbox can't tell whether its queue is auto-delete: if it is, let the user "+
 					"configure the queue, or RabbitMQ may delete it with its messages", "error", err)
 			}
-			r.isAutoDelete = queue["auto_delete"] == true
 			r.isKept = !r.isAutoDelete && s.alive()
 		})
 	}

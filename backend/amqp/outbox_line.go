@@ -37,9 +37,8 @@ const (
 
 // line is the unfinished messages of a route that has failed.
 type line struct {
-	ids         []int64 // of the deliveries, in ascending order, and never empty
-	addresses   map[int64]address
-	isDescribed bool // see askForLimit
+	ids       []int64 // of the deliveries, in ascending order, and never empty
+	addresses map[int64]address
 	progress
 	trials
 }

@@ -366,41 +366,6 @@ func TestOutboxGoesPastAMessageThatIsTooLargeForItsQueue(t *testing.T) {
 	})
 }
 
-func TestOutboxGoesPastAMessageThatIsTooLargeForABusyQueue(t *testing.T) {
-	t.Parallel()
-	s := newShop(t, services.RabbitMQ(t), stores.Postgres(t, shared))
-	_, err := s.channel.QueueDeclare("mails", true, false, false, false, amqp091.Table{
-		"x-max-length": 50, "x-max-length-bytes": 100, "x-overflow": "reject-publish", "x-message-ttl": 3_600_000,
-		"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "7", "x-single-active-consumer": true,
-	})
-	wantNoError(t, err)
-	s.neverGiveUp()
-	s.run(s.Outbox)
-	s.mail("it stays in the queue")
-	s.awaitTried(1)
-	s.mail(strings.Repeat("x", 101))
-	s.awaitTried(2)
-	s.publishNumbers("", "mails", false, 0, 5)
-	poll.Until(s, "the small messages are published", func() bool { return s.db.Count("history WHERE outcome = 'succeeded'") == 6 })
-}
-
-// A quorum queue accepts a message of any size until it is over its limit, so there a rejection always means that it is full.
-func TestOnlyAClassicQueueLimitsTheSizeOfAMessage(t *testing.T) {
-	t.Parallel()
-	node := services.OwnRabbitMQ(t)
-	b := newBilling(t, node.URL, stores.SQLite(t, shared))
-	for _, byDefault := range []string{"classic", "quorum"} { // RabbitMQ 3.10 doesn't have that setting
-		node.Eval(`catch rabbit_vhost:update_metadata(<<"/">>, #{default_queue_type => <<"` + byDefault + `">>}, <<"test">>), ok`)
-		for _, kind := range []string{"classic", "quorum"} {
-			name := kind + " among " + byDefault
-			b.declare(name, amqp091.Table{"x-queue-type": kind, "x-max-length-bytes": 100, "x-overflow": "reject-publish"})
-			if bytes, found := b.inbox(b.open(), name, toOrder).LargestBody(t.Context()); found != (kind == "classic") || bytes != 100 {
-				t.Errorf("%s: the limit is %d bytes, and it applies to a message: %t", name, bytes, found)
-			}
-		}
-	}
-}
-
 // The last message would fit at any time.
 func TestOutboxKeepsTheOrderOfAFullQueue(t *testing.T) {
 	t.Parallel()

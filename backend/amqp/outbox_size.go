@@ -46,8 +46,7 @@ func (l *sizeLimit) refuse(d *delivery) bool {
 // RabbitMQ gives the same answer whether a queue is full, or the message alone exceeds the queue's max-length-bytes. Later
 // messages have to wait in the first case, but not in the second. Trying a smaller one wouldn't tell them apart, because
 // it can also fit into a queue that is nearly full. But an empty queue isn't full, so if that rejects a message, the
-// message is at fault. A busy queue may never be empty, but it reveals a limit that it was declared with. Until the Outbox
-// knows one or the other, it assumes that the queue is full.
+// message is at fault. Until the Outbox has seen that happen, it assumes that the queue is full.
 
 // queueLimits has the smallest body that each route's queue rejects even while it is empty. It is remembered because the
 // queue may be busy when that message is retried.
@@ -80,7 +79,6 @@ func (q queueLimits) apply(d *delivery) {
 func (s *sender) recheckRefusal(ctx context.Context, d *delivery) error {
 	d.isRechecked = true
 	if len(d.Body) == 0 || !s.isEmpty(ctx, d.key) || d.isLate() {
-		s.askForLimit(ctx, d)
 		return nil
 	}
 	d.outcome, d.err, d.holdsRoute = unsent, nil, false
@@ -90,23 +88,6 @@ func (s *sender) recheckRefusal(ctx context.Context, d *delivery) error {
 		s.routes.queueLimits.apply(d)
 	}
 	return err
-}
-
-// askForLimit waits for a second attempt, and only asks once for a line, because RabbitMQ logs that as errors.
-func (s *sender) askForLimit(ctx context.Context, d *delivery) {
-	l := s.lines.of(d)
-	if l == nil || l.isDescribed || d.Attempt == 1 {
-		return
-	}
-	ctx, cancel := withTimeout(ctx, pingTimeout)
-	defer cancel()
-	_ = s.publishers.use(ctx, func(p *publisher) {
-		limit, found := p.largestBody(ctx, d.key)
-		if l.isDescribed = p.alive(); found && l.isDescribed {
-			s.routes.queueLimits.learn(d.route(), limit+1)
-			s.routes.queueLimits.apply(d)
-		}
-	})
 }
 
 // isEmpty also returns false if RabbitMQ doesn't say, as for the exclusive queue of another connection.
