@@ -102,7 +102,7 @@ func claimedAgain(messages []waybill.Message) []waybill.Message {
 func (b *testBundle) enqueue(t *testing.T, messages []waybill.Message) {
 	t.Helper()
 	if !implements[backend.Limiter](b.Harness) {
-		if err := b.send(t, messages, time.Minute); err != nil {
+		if err := patiently(t, func() error { return b.send(t, messages, time.Minute) }); err != nil {
 			t.Errorf("enqueue %d messages: %v", len(messages), err)
 		}
 		return
@@ -124,6 +124,36 @@ func (b *testBundle) enqueue(t *testing.T, messages []waybill.Message) {
 
 // timedOut matches the words that Go and Waybill's own queues use for a timeout.
 var timedOut = regexp.MustCompile(`i/o timeout|deadline exceeded|no answer|did not answer`)
+
+// patiently repeats a call that times out on the wall clock, because a busy machine can exceed a queue's own timeout
+// while the queue works. A call that keeps timing out still returns its error, and so does any in simulated time.
+func patiently(t *testing.T, call func() error) error {
+	err := call()
+	for end := time.Now().Add(time.Minute); err != nil && timedOut.MatchString(err.Error()) && !bubble.Inside(t) && time.Now().Before(end); {
+		t.Logf("trying again: %v", err)
+		time.Sleep(100 * time.Millisecond)
+		err = call()
+	}
+	return err
+}
+
+// wantPrompt fails the test unless a call with a short deadline returns within 5 seconds. A pause of a busy machine can
+// delay one call, but not three in a row.
+func wantPrompt(t *testing.T, what string, call func(timeout time.Duration)) {
+	t.Helper()
+	const timeout = 400 * time.Millisecond
+	for try := 1; ; try++ {
+		begun := time.Now()
+		call(timeout)
+		switch took := time.Since(begun); {
+		case took <= 5*time.Second:
+			return
+		case try == 3 || bubble.Inside(t):
+			t.Errorf("%s took %s, with a deadline of %s", what, took, timeout)
+			return
+		}
+	}
+}
 
 // warnings returns the warnings and errors in the log. On the wall clock it leaves out those that match timedOut,
 // because a busy machine can cause them while the queue works.

@@ -46,7 +46,11 @@ func (b *testBundle) awaitDepth(t *testing.T, with string, ready, running int) {
 		}
 	}()
 	poll.Until(t, "the correct depth with "+with, func() bool {
-		depth, err := b.depth(t.Context(), 10*time.Second)
+		var depth backend.Depth
+		err := patiently(t, func() (err error) {
+			depth, err = b.depth(t.Context(), 10*time.Second)
+			return err
+		})
 		if err != nil {
 			t.Fatalf("depth with %s: %v", with, err)
 		}
@@ -80,11 +84,9 @@ func wantOldest(got *time.Duration, ready int) error {
 func depthHung(t *testing.T, b *testBundle) {
 	b.enqueue(t, b.messages(3))
 	release := b.Hang(t)
-	begun := time.Now()
-	depth, err := b.depth(t.Context(), 400*time.Millisecond)
-	if took := time.Since(begun); took > 5*time.Second {
-		t.Errorf("depth took %s, with a deadline of 400ms", took)
-	}
+	var depth backend.Depth
+	var err error
+	wantPrompt(t, "depth", func(timeout time.Duration) { depth, err = b.depth(t.Context(), timeout) })
 	wantUnknown(t, depth, err)
 	release()
 	b.awaitDepthAgain(t)

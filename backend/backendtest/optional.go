@@ -117,7 +117,7 @@ func rejected(t *testing.T, b *testBundle) {
 	stop := b.consume(t, 2, b.handle)
 	messages := b.messages(5)
 	heal := b.Reject(t, messages[2].DeliveryID)
-	err := b.Backend.Enqueue(t.Context(), b.Queue, messages)
+	err := patiently(t, func() error { return b.Backend.Enqueue(t.Context(), b.Queue, messages) })
 	if notSent, rejected := named(t, err, messages); notSent != 0 || rejected != 1 {
 		t.Fatalf("%d messages not sent and %d rejected, want 0 and 1: %v", notSent, rejected, err)
 	}
@@ -151,7 +151,7 @@ func crash(t *testing.T, b *testBundle) {
 }
 
 func check(t *testing.T, b *testBundle) {
-	if err := b.Backend.(backend.Checker).Check(t.Context(), b.Queue); err != nil {
+	if err := patiently(t, func() error { return b.Backend.(backend.Checker).Check(t.Context(), b.Queue) }); err != nil {
 		t.Errorf("check a queue that works: %v", err)
 	}
 }

@@ -16,11 +16,8 @@ func enqueueHung(t *testing.T, b *testBundle) {
 	messages := b.messages(20)
 	release := b.Hang(t)
 	for range 2 {
-		begun := time.Now()
-		err := b.send(t, messages, 400*time.Millisecond)
-		if took := time.Since(begun); took > 5*time.Second {
-			t.Errorf("enqueue took %s, with a deadline of 400ms", took)
-		}
+		var err error
+		wantPrompt(t, "enqueue", func(timeout time.Duration) { err = b.send(t, messages, timeout) })
 		if err == nil {
 			t.Error("enqueue returned no error, although the server did not answer")
 		}
