@@ -45,13 +45,14 @@ func (r *reader) addRow(row row) error {
 		r.queues[r.queue.text(row)] = true
 	}
 	if r.run != nil {
-		run, err := r.runOf(row)
+		run, err := r.runOf(row, r.timing)
 		if err != nil {
 			if run, err = -1, r.tolerate(row, err); err != nil {
 				return err
 			}
 		}
 		r.runs = appendDoubling(r.runs, run)
+		r.checkRun(row, run)
 	}
 	return r.addCounts(row)
 }
@@ -86,41 +87,41 @@ func (r *reader) dueOf(row row, order string) (time.Time, error) {
 }
 
 // runOf returns a negative time if the row doesn't have one, as for a job that hasn't finished.
-func (r *reader) runOf(row row) (time.Duration, error) {
-	text := r.run.text(row)
+func (r *reader) runOf(row row, t timing) (time.Duration, error) {
+	text := t.run.text(row)
 	switch {
-	case isNull(text) || (r.started != nil && (isBlank(text) || isBlank(r.started.text(row)))):
+	case isNull(text) || (t.started != nil && (isBlank(text) || isBlank(t.started.text(row)))):
 		return -1, nil
-	case r.started == nil:
-		run, err := r.run.duration(text)
+	case t.started == nil:
+		run, err := t.run.duration(text)
 		if err != nil {
 			return 0, fmt.Errorf("%s is not a run time: %w", shown(text), err)
 		}
 		return run, nil
 	}
-	run, err := r.timeBetween(row, cmp.Or(r.DateOrder, dayFirst))
+	run, err := r.timeBetween(row, t, cmp.Or(r.DateOrder, dayFirst))
 	if _, _, yearLast := yearFirst(text); yearLast && r.DateOrder == "" {
 		// In the wrong order, a run that passes midnight lasts a month.
-		if other, otherErr := r.timeBetween(row, monthFirst); otherErr == nil && (err != nil || other < run) {
+		if other, otherErr := r.timeBetween(row, t, monthFirst); otherErr == nil && (err != nil || other < run) {
 			return other, nil
 		}
 	}
 	return run, err
 }
 
-func (r *reader) timeBetween(row row, order string) (time.Duration, error) {
+func (r *reader) timeBetween(row row, t timing, order string) (time.Duration, error) {
 	const mostSkew = 5 * time.Second // the start can be from the database's clock, and the end from a worker's
-	start, startErr := r.started.momentIn(order, r.started.text(row))
-	end, endErr := r.run.momentIn(order, r.run.text(row))
+	start, startErr := t.started.momentIn(order, t.started.text(row))
+	end, endErr := t.run.momentIn(order, t.run.text(row))
 	run := end.Sub(start)
-	if r.run.date != nil && r.run.date == r.started.date && run < -12*time.Hour { // it ended on the next day
+	if t.run.date != nil && t.run.date == t.started.date && run < -12*time.Hour { // it ended on the next day
 		run += 24 * time.Hour
 	}
 	switch {
 	case startErr != nil || endErr != nil:
 		return 0, cmp.Or(startErr, endErr)
 	case run < -mostSkew || run > longest/100:
-		return 0, fmt.Errorf("a run can't last from %s to %s: correct the row, or pass --run", shown(r.started.text(row)), shown(r.run.text(row)))
+		return 0, fmt.Errorf("a run can't last from %s to %s: correct the row, or pass --run", shown(t.started.text(row)), shown(t.run.text(row)))
 	}
 	r.skew = max(r.skew, -run)
 	return max(0, run), nil

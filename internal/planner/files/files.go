@@ -200,7 +200,7 @@ func (r *reader) result() (all *Jobs, err error) {
 	if r.counts != nil {
 		first, err = r.spreadCounts(all)
 	} else {
-		first = r.listJobs(all)
+		first, err = r.listJobs(all), r.contradiction()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.name, err)

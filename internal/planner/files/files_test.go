@@ -34,6 +34,7 @@ func TestFormsOfAnExport(t *testing.T) {
 		"spreadsheet":   "\ufeffsep=;\r\nJobs;;\r\n;;\r\nZeit;Duration (s);Gr\xf6\xdfe\r\n24.03.2026 09:30:00;1,5;1\r\n24.03.2026 09:30:02;0,25;2\r\nTotal;1,75;3",
 		"start and end": "created_at,started_at,finished_at,latency_ms\n@:00,@:03,@:04.5,3000\n@:02,@:05,@:05.25,3000\n",
 		"other length":  "created_at,started_at,finished_at,video_duration_s\n@:00,@:03,@:04.5,90\n@:02,@:05,@:05.25,60\n",
+		"two ends":      "started,completed,finished,run_s\n@:00,@:20,@:01.5,1.5\n@:02,@:20,@:02.25,.25\n",
 		"rounded ends":  "created_at,started_at,finished_at,send_duration_s\n@:00,@,@,1.5\n@:02,@,@,.25\n",
 		"a service":     "created_at,service,started_at,finished_at\n@:00,mail,@:03,@:04.5\n@:02,mail,@:05,@:05.25\n",
 		"pg-boss":       "created_on,start_after,started_on,completed_on\n@:00,@:00,@:03,@:04.5\n@:01,@:02,@:05,@:05.25\n",
@@ -77,6 +78,10 @@ func TestAFlagSettlesEachAmbiguity(t *testing.T) {
 		{"at,latency_ms,send_ms\n@:00,7,1500\n@:02,7,250", "--run-column", Format{RunColumn: "send_ms"}},
 		{"created,started,completed,finished\n@:00,@:03,@,@:04.5\n@:02,@:03,@,@:03.25", "--run-column", Format{RunColumn: "2,finished"}},
 		{"at,run_s,latency_s\n@:00,1.5,7\n@:02,.25,7", "--run-column", Format{RunColumn: "2"}},
+		{"started,finished,duration\n@:00,@:01.5,31s\n@:02,@:02.25,40s", "--run-column 1,2", Format{RunColumn: "1,2"}},
+		{"started,finished,duration\n@:00,@:01.5,2ms\n@:02,@:02.25,1ms", "--run-column 1,2", Format{RunColumn: "1,2"}},
+		{"started,completed,finished,run_s\n@:00,@:20,@:30,1.5\n@:02,@:20,@:30,.25", "--run-column 4", Format{RunColumn: "4"}},
+		{"created_ms,run_s\n1772616600,1.5\n1772616602,.25", "--time-unit", Format{TimeUnit: "s"}},
 		{"at,duration\n@:00,1500\n@:02,250", "--run-unit", Format{RunUnit: "ms"}},
 		{"@:00;6\n@:02;1", "--run-unit", Format{RunUnit: "250ms"}},
 		{"timestamp,run_s\n0,1.5\n2000,.25", "--time-unit", Format{TimeUnit: "ms"}},
@@ -202,5 +207,41 @@ func TestAHeaderIsNeverData(t *testing.T) {
 	const pandas = "0,1\n@:00,1.5s\n@:02,250ms\n"
 	if got, err := read(pandas, Format{}); got != "[0s 2s] []" {
 		t.Errorf("%q: %s, %v", pandas, got, err)
+	}
+}
+
+// timedJobs has 1,000 jobs that run for 200 ms. Their column duration_ms says so for the first 600, and then says late.
+func timedJobs(precision time.Duration, late int) string {
+	text := "created_at,started_at,finished_at,duration_ms\n"
+	for i := range 1000 {
+		start, duration := time.Unix(1772616600, 0).UTC().Add(time.Duration(i)*737*time.Millisecond), 200
+		if i >= 600 {
+			duration = late
+		}
+		stamp := func(at time.Time) string { return at.Truncate(precision).Format(time.RFC3339Nano) }
+		text += fmt.Sprintf("%s,%[1]s,%s,%d\n", stamp(start), stamp(start.Add(200*time.Millisecond)), duration)
+	}
+	return text
+}
+
+func TestARunTimeHasToAgreeWithItsStartAndEnd(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		precision time.Duration
+		late      int
+		agrees    bool
+	}{
+		{time.Millisecond, 200, true}, {time.Second, 200, true}, {time.Minute, 200, true},
+		{time.Millisecond, 170, true}, // it leaves out the queue's own work
+		{time.Millisecond, 5000, false}, {time.Second, 1000, false}, {time.Minute, 600_000, false},
+	} {
+		text := timedJobs(c.precision, c.late)
+		_, err := read(text, Format{})
+		if (err == nil) != c.agrees || (err != nil && !strings.Contains(err.Error(), "--run-column 2,3")) {
+			t.Errorf("%+v: %v", c, err)
+		}
+		for _, f := range []Format{{RunColumn: "2,3"}, {RunColumn: "duration_ms"}, {WithoutRuns: true}} {
+			mustRead(t, text, f)
+		}
 	}
 }

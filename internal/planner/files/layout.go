@@ -15,15 +15,21 @@ type layout struct {
 
 	time    *column
 	created *column // if time is when a job was scheduled, the job is due at the later of the two
-	run     *column
-	started *column // if it is set, run has the time at which a job finished
 	queue   *column
+	timing
+	checks []*runCheck // of a guessed column of run times
 
 	counts   []*column // nil if each row is one job
 	labels   []*column // they say which series a row's counts belong to
 	mayCount *column   // it could have counts, although the rows look like jobs
 
 	unexplained []*column // numbers beside the times of a chart, in rows that are taken as jobs because of their names
+}
+
+// timing says where the run times are.
+type timing struct {
+	run     *column
+	started *column // if it is set, run has the time at which a job finished
 }
 
 func findLayout(sample []line, f Format) (*layout, error) {

@@ -32,12 +32,11 @@ func (l *layout) findRuns(all []*column, rows []row, f Format) (err error) {
 	case l.run == nil || err != nil:
 		return err
 	case l.started != nil:
-		for _, c := range []*column{l.started, l.run} {
-			if c != l.time && c.findTimeUnit(f.TimeUnit, false) != nil {
-				c.unit = l.time.unit
-			}
-		}
+		l.findUnits(l.timing, f)
 		return nil
+	}
+	for _, check := range l.checks {
+		l.findUnits(check.timing, f)
 	}
 	l.run.unit = cmp.Or(unitOf(f.RunUnit), l.run.namedUnit())
 	if l.run.unit == 0 && l.run.has(isNumber) {
@@ -45,6 +44,14 @@ func (l *layout) findRuns(all []*column, rows []row, f Format) (err error) {
 			"or --run if these aren't run times", l.run.title())
 	}
 	return nil
+}
+
+func (l *layout) findUnits(pair timing, f Format) {
+	for _, c := range []*column{pair.started, pair.run} {
+		if c != l.time && c.findTimeUnit(f.TimeUnit, false) != nil {
+			c.unit = l.time.unit
+		}
+	}
 }
 
 func (l *layout) chooseRuns(all, others []*column, chosen string) (err error) {
@@ -73,6 +80,7 @@ func (l *layout) guessRuns(all, others []*column, rows []row) (err error) {
 	switch {
 	case isClear || len(starts) == 0 || len(ends) == 0:
 		l.run, err = onlyRun(found)
+		l.checks = checksOf(where(starts, (*column).hasMoments), where(ends, (*column).hasMoments))
 	case hasPair:
 		l.started, l.run = starts[0], ends[0]
 	default:

@@ -97,9 +97,15 @@ var serialDate = regexp.MustCompile(`^(4\d{4}|24[56]\d{4})[.,]\d{5,}$`)
 func (c *column) findTimeUnit(chosen string, isList bool) error {
 	c.unit = cmp.Or(unitOf(chosen), c.namedUnit())
 	switch {
-	case c.unit > 0 || !c.has(isNumber):
+	case chosen != "" || !c.has(isNumber):
 	case c.has(isEpoch):
-		c.unit = epochUnit(c.sample[slices.IndexFunc(c.sample, isEpoch)])
+		text := c.sample[slices.IndexFunc(c.sample, isEpoch)]
+		if c.unit > 0 && c.unit != epochUnit(text) {
+			return fmt.Errorf("%s looks like a Unix time in another unit than the name of %s says: pass --time-unit with "+
+				"s, ms, us or ns", shown(text), c.title())
+		}
+		c.unit = epochUnit(text)
+	case c.unit > 0:
 	case c.name == "" && (isList || !c.has(serialDate.MatchString)):
 		c.unit = time.Second
 	default:

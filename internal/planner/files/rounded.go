@@ -22,7 +22,8 @@ func (r *reader) spreadRounded(all *Jobs) {
 	const busySecond, fewestSeconds = 5, 30
 	onTheMinute := g.gaps > 0 && g.divisor%time.Minute == 0 && 10*times < 9*jobs
 	isCut := r.time.has(func(text string) bool { return withoutSeconds.MatchString(text) })
-	isSchedule := !isCut && ((r.time.is(scheduledName) && r.time.sample != nil) || r.endsHaveSeconds())
+	keepsSeconds := r.started != nil && !r.run.isRoundedTo(time.Minute) // so the export hasn't rounded its times
+	isSchedule := !isCut && ((r.time.is(scheduledName) && r.time.sample != nil) || keepsSeconds)
 	switch {
 	case r.Interval != "":
 		all.Interval = r.interval(0)
@@ -54,10 +55,10 @@ func spreadOver(interval time.Duration, rounded []time.Duration) []time.Duration
 	return due
 }
 
-// endsHaveSeconds reports whether the export kept the seconds in another column, so that it hasn't rounded the times.
-func (l *layout) endsHaveSeconds() bool {
-	return l.started != nil && slices.ContainsFunc(l.run.sample, func(text string) bool {
-		at, ok := l.run.anyMoment(text)
-		return ok && at.Second() != 0
+// isRoundedTo reports whether the first times of a column are all whole seconds or minutes.
+func (c *column) isRoundedTo(step time.Duration) bool {
+	return !slices.ContainsFunc(c.sample, func(text string) bool {
+		at, ok := c.anyMoment(text)
+		return ok && !at.Truncate(step).Equal(at)
 	})
 }
