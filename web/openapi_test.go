@@ -181,7 +181,7 @@ var schemaName = strings.NewReplacer(
 	"planner.", "advice.", "console.", "ops.", "web.helpButton", "web.Button",
 	"web.overviewPage", "web.Overview", "web.deliveriesPage", "web.Deliveries", "web.lanePage", "web.Lane",
 	"web.deliveryData", "web.Delivery", "web.errorsData", "web.Errors", "web.planData", "web.Plan",
-	"web.burstData", "web.Burst", "web.changeData", "web.Change",
+	"web.changeData", "web.Change",
 ).Replace
 
 func (s schemas) of(t reflect.Type) *schema {

@@ -112,7 +112,7 @@ func lane(r *request) (any, error) {
 	lane := r.judge(r.PathValue("lane"), running, since, until)
 	r.shareTraffic(lane)
 	err = r.plan(lane, r.asksForReplay(), cmp.Or(badSince, badUntil))
-	if err == nil {
+	if err == nil && !r.api {
 		err = r.illustrate(lane)
 	}
 	if r.api || statusOf(err) != http.StatusBadRequest {
@@ -135,16 +135,8 @@ func (l *lanePage) status() int {
 	return http.StatusOK
 }
 
-// illustrate adds the simulation and the charts.
+// illustrate adds what only the page shows.
 func (r *request) illustrate(lane *lanePage) (err error) {
-	if r.api || lane.Form.NoWindow { // otherwise the page doesn't show it
-		if lane.Plan.Burst, err = simulate(lane.Plan.Advice.Load); err != nil {
-			return err
-		}
-	}
-	if r.api {
-		return nil
-	}
 	if lane.halts, err = console.HaltsOf(r.Context(), r.Store, lane.Name()); err != nil {
 		return err
 	}
@@ -204,9 +196,4 @@ func (r *request) plan(l *lanePage, replays bool, badSince error) error {
 	form.reachSlots(report.Replay.Workers * report.Replay.WorkerSlots)
 	l.Plan.Command = console.Advise(r.Context(), r.Store, l.replayCommand(req))
 	return r.replayToday(l, req)
-}
-
-// Share returns a duration as a percentage of the width of the chart that compares the waits with the lease.
-func (l *laneData) Share(seconds float64) string {
-	return fmt.Sprintf("%.1f", 100*seconds/max(l.QueueLease, l.WaitP99, l.OldestWait))
 }

@@ -24,7 +24,6 @@ type planData struct {
 	Run     float64         `json:"run_seconds"`
 	Advice  *planner.Report `json:"advice"`
 	Command string          `json:"command"` // that gives the same advice
-	Burst   *burstData      `json:"burst"`
 	Sliders []slider        `json:"-"`
 	Leases  template.HTML   `json:"-"` // a chart; empty if relays have a window
 }

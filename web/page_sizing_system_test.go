@@ -63,7 +63,7 @@ func TestSizingFollowsItsForm(t *testing.T) {
 	tab.WaitFor("to finish within 1h30m.")
 	poll.Until(t, "the slider to follow its field", func() bool { return tab.Eval(`document.querySelector("#within-slider").value`) == "5400" })
 	tab.Click("Relays run with")
-	tab.WaitFor("Time since the burst")
+	tab.WaitFor("Queue lease (seconds)")
 
 	// The address alone brings the scenario back.
 	const answer = `document.querySelector("#answer").innerText + document.querySelector("#notes pre").innerText`

@@ -113,7 +113,7 @@ func TestSizingMeasured(t *testing.T) {
 		if err := json.Unmarshal([]byte(b.get(http.StatusOK, "/api/sizing/mail")), &lane); err != nil {
 			t.Fatal(err)
 		}
-		if lane.Runs != 200 || lane.QueueLease != 900 || lane.Advice.Verdict != "long enough" || lane.Plan.Run != 1 || len(lane.Plan.Burst.Samples) == 0 {
+		if lane.Runs != 200 || lane.QueueLease != 900 || lane.Advice.Verdict != "long enough" || lane.Plan.Run != 1 {
 			t.Errorf("as JSON: %+v", lane)
 		}
 	})
@@ -393,7 +393,7 @@ func TestSizingWithoutRuns(t *testing.T) {
 		if page := b.has("/sizing/mail"); strings.Contains(page, "ith --no-window") {
 			t.Errorf("the page is about --no-window, although the lane has a window:\n%s", page)
 		}
-		b.has("/sizing/mail?no_window=true", "All deliveries finish in", "With --no-window")
+		b.has("/sizing/mail?no_window=true", "Queue leases with --no-window", "With --no-window")
 	})
 }
 
@@ -537,7 +537,7 @@ func TestSizingPresetsShowOnlyTheirInputs(t *testing.T) {
 		}
 		b.has("/sizing/mail?p99=20s", "<details open>")
 		b.has("/sizing/mail?question=growth&arrivals=0.1", "--arrivals 0.3 ")
-		b.has("/api/sizing/mail", `"backlog":10000`, `"within_seconds":1800`, `"samples":[`)
+		b.has("/api/sizing/mail", `"backlog":10000`, `"within_seconds":1800`)
 	})
 }
 
@@ -570,41 +570,6 @@ func TestSizingCountsOnceForAllLanes(t *testing.T) {
 			t.Errorf("the deliveries were counted %d times", counted)
 		}
 	})
-}
-
-// A simulated row stands for many, which must not change the result. Each simulation is short.
-func TestSizingBurst(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		backlog, workers int
-		run, lease       time.Duration
-		end              sizing.End
-	}{
-		{28_000, 20, time.Second, 15 * time.Minute, sizing.EndSettled},
-		{28_000, 20, time.Second, 5 * time.Minute, sizing.EndSettled},
-		{1_000_000, 10_000, 3 * time.Second, 2 * time.Minute, sizing.EndSettled},
-		{1_000, 7, time.Minute, time.Hour, sizing.EndSettled},
-		{1_000_000, 20, 5 * time.Millisecond, time.Minute, sizing.EndCollapsed},
-		{2_000, 7, time.Hour, time.Minute, sizing.EndLimit},
-	} {
-		load := sizing.NewLoad(c.backlog)
-		load.Workers, load.Run, load.Lease = c.workers, c.run, c.lease
-		burst, err := simulate(load)
-		if err != nil {
-			t.Fatal(err)
-		}
-		last := burst.Samples[len(burst.Samples)-1]
-		if burst.End != c.end || len(burst.Samples) > burstSamples {
-			t.Errorf("%+v: %s with %d samples", c, burst.Text, len(burst.Samples))
-		}
-		want, err := sizing.Size(load)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if c.end == sizing.EndSettled && (last.Settled != c.backlog || math.Abs(float64(last.StaleMessages-want.StaleMessages)) > 0.1*float64(c.backlog) || math.Abs(last.At-want.Finish) > 0.1*want.Finish) {
-			t.Errorf("%+v: %s Predicted: %d stale messages, the end after %.0f s", c, burst.Text, want.StaleMessages, want.Finish)
-		}
-	}
 }
 
 func TestSizingRemedy(t *testing.T) {
