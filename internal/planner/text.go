@@ -79,6 +79,19 @@ func (r *Report) Sentence() string {
 	return fmt.Sprintf("A queue lease of %s is too short. Use %s.", judged, recommended)
 }
 
+// Reason returns the wait that the lease has to cover.
+func (r *Report) Reason() string {
+	if r.measured {
+		return fmt.Sprintf("Messages have waited %s in the queue.", Short(r.Wait))
+	}
+	text := fmt.Sprintf("The last message waits about %s in the queue, and up to %s if you are unlucky and workers are a little slower.",
+		Short(r.MinLease), Short(r.Wait))
+	if r.Load.RateLimit > 0 {
+		text += " Deliveries wait for the rate limit in the database, where they don't need a lease."
+	}
+	return text
+}
+
 // Effects returns what happens with the judged lease.
 func (r *Report) Effects() []string {
 	effects := []string{
@@ -112,7 +125,6 @@ func (r *Report) Input() string {
 		return r.Replay.input()
 	}
 	load := r.Load
-	run := Short(load.Run.Seconds())
 	rate := "a throughput of " + rateText(load.Drain)
 	switch {
 	case load.RateLimit > 0:
@@ -120,13 +132,13 @@ func (r *Report) Input() string {
 	case load.Samples > 0:
 		rate += fmt.Sprintf(" (measured on %s runs)", Count(load.Samples))
 	case r.question.Load.Drain == 0 || r.question.Load.Samples > 0:
-		rate, run = rate+" (usable slots ÷ run time)", r.runOfCapacity()
+		rate += " (usable slots ÷ run time)"
 	}
 	var parts list
 	parts.add(load.Backlog > 0, "a backlog of "+words.Count(load.Backlog, "delivery", "deliveries"))
 	parts.add(r.question.Load.Arrivals > 0, "arrivals of "+rateText(r.question.Load.Arrivals))
 	parts.add(load.Workers > 0, slotsText(r.AllSlots()))
-	parts.add(load.Run > 0, "an average run time of "+run)
+	parts.add(load.Run > 0, "an average run time of "+Span(max(0.001, load.Run.Seconds())))
 	if len(parts) > 0 {
 		rate = strings.Join(parts, ", ") + " and " + rate
 	}
@@ -168,10 +180,7 @@ func Count(n int) string { return words.Grouped(n) }
 
 // Span formats seconds like 15m, not 15m0s.
 func Span(seconds float64) string {
-	return exactSpan(time.Duration(seconds * float64(time.Second)).Round(time.Millisecond))
-}
-
-func exactSpan(length time.Duration) string {
+	length := time.Duration(seconds * float64(time.Second)).Round(time.Millisecond)
 	return strings.Replace(strings.Replace(length.String(), "h0m0s", "h", 1), "m0s", "m", 1)
 }
 

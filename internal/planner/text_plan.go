@@ -64,7 +64,6 @@ func (r *Report) answer() []string {
 		slotsText(r.advised()), words.Count((r.advised()+q.size()-1)/q.size(), "worker", "workers"), slotsText(q.size()))
 	lines.addf(r.FreeSlots > 0, "Workers keep up to %s of the %s free for their other receivers.",
 		Count(r.FreeSlots), slotsText(r.AllSlots()))
-	lines = append(lines, r.arithmetic()...)
 	lines.add(q.assumesReceivers && r.FreeSlots > 0, receiverCountHint)
 	lines.addf(q.Load.Arrivals > 0, "This assumes evenly random arrivals. Bursts wait longer, so replay real traffic "+
 		"with --live or --arrivals-from.")

@@ -92,10 +92,8 @@ func px(value float64) string {
 }
 
 // Number formats a number with commas, as in 28,000, and with at most two decimals.
-func Number(value float64) string { return Grouped(px(value)) }
-
-// Grouped adds the commas to a decimal number.
-func Grouped(text string) string {
+func Number(value float64) string {
+	text := px(value)
 	first := strings.IndexFunc(text, unicode.IsDigit)
 	for i := strings.IndexByte(text+".", '.') - 3; i > first; i -= 3 {
 		text = text[:i] + "," + text[i:]
