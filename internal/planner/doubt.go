@@ -11,7 +11,7 @@ import (
 // keepToday raises every recommendation to what is running, because the work that wasn't replayed may need all of it.
 func (p *Replay) keepToday() {
 	running := p.question.Running
-	p.Needed, p.Useful, p.Typical = raised(p.Needed, running), raised(p.Useful, running), 0
+	p.Needed, p.Useful = raised(p.Needed, running), raised(p.Useful, running)
 	p.Workers = raised(p.Workers, p.workersFor(running))
 }
 

@@ -225,7 +225,7 @@ func TestMissingWorkNeverScalesDown(t *testing.T) {
 		if err != nil || !strings.Contains(string(text), `"doubt":"`+missingWork) {
 			t.Errorf("the doubt is missing in %s: %v", text, err)
 		}
-		if p := r.Replay; r.Slots != 50 || p.Needed != 50 || p.Workers != 10 || p.Typical != 0 {
+		if p := r.Replay; r.Slots != 50 || p.Needed != 50 || p.Workers != 10 {
 			t.Errorf("want today's 10 workers and 50 slots, got %s", text)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"sort"
 	"time"
 
@@ -22,11 +21,10 @@ const enoughDeliveries = 100
 
 // Replay is the answer from recorded traffic. Long waits are at the confidence, which is the p99 by default.
 type Replay struct {
-	Goal    float64 `json:"wait_goal_seconds"`
-	Growth  float64 `json:"growth"`
-	Needed  int     `json:"slots_needed,omitempty"`      // missing if no number of workers meets the goal
-	Useful  int     `json:"useful_slots,omitempty"`      // in that case, the slots that add no more than the goal
-	Typical int     `json:"typical_day_slots,omitempty"` // the median of the days, if there are several
+	Goal   float64 `json:"wait_goal_seconds"`
+	Growth float64 `json:"growth"`
+	Needed int     `json:"slots_needed,omitempty"` // missing if no number of workers meets the goal
+	Useful int     `json:"useful_slots,omitempty"` // in that case, the slots that add no more than the goal
 
 	Workers     int `json:"workers_needed,omitempty"`   // of today's size; missing if no number meets the goal
 	WorkerSlots int `json:"slots_per_worker,omitempty"` // the size of those workers
@@ -98,7 +96,6 @@ func newReplay(q Question, trace *replay.Trace, growth float64, running Workers)
 	} else {
 		_, p.Useful = p.fewest(p.demand.AfterLimits())
 	}
-	p.Typical = p.typicalDay()
 	p.Slots = cmp.Or(q.Load.Workers, p.Needed, p.Useful, mostSlots)
 	waits := p.demand.Waits(q.replayed(p.Slots), share)
 	p.UsualWait, p.LongWait, p.WorstWait, p.worstAt = waits.Median, waits.Long, waits.Worst, waits.WorstAt
@@ -152,25 +149,6 @@ func smallest(least, most int, isEnough func(int) bool) int {
 		}
 	}
 	return least + sort.Search(enough-least, func(i int) bool { return isEnough(least + i) })
-}
-
-// typicalDay returns the slots that meet the goal on half of the days, or 0.
-func (p *Replay) typicalDay() int {
-	days := p.demand.Days()
-	if len(days) < 2 {
-		return 0
-	}
-	var needed []int
-	for _, day := range days {
-		if _, slots := p.fewest(day); slots > 0 {
-			needed = append(needed, slots)
-		}
-	}
-	slices.Sort(needed)
-	if middle := (len(days) - 1) / 2; middle < len(needed) {
-		return needed[middle]
-	}
-	return 0
 }
 
 // compare checks the replay against reality. The history doesn't say how many slots there used to be. So if the whole

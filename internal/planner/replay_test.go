@@ -58,7 +58,7 @@ func TestAdviceFromAReplay(t *testing.T) {
 			for i := range 600 {
 				tr.Jobs = append(tr.Jobs, replay.Job{Due: day + 9*hour, Run: 1, Waited: float64(i / 5)})
 			}
-		}, slots: 99, first: "Run 20 workers", also: "Friday, Jan 2 at 09:00 UTC|Unusual traffic decides"},
+		}, slots: 99, first: "Run 20 workers", also: "Friday, Jan 2 at 09:00 UTC"},
 		"workers were just added": {change: func(tr *trace, q *Question) {
 			tr.SlotsSince, q.Running = start.Add(71*time.Hour), 17
 		}, slots: 17, first: "Don't rely on", also: "expected if you have just changed your workers"},

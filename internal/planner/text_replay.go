@@ -31,8 +31,6 @@ func (p *Replay) answer() (lines list) {
 			lines.add(line != "" && line != p.trace.Missing, strings.TrimSuffix(line, "; more workers do not help")+".")
 		}
 	}
-	lines.add(p.Needed > 0 && p.Typical > 0 && p.Needed >= 2*p.Typical, "Unusual traffic decides this answer, and a typical day "+
-		"needs at most half as many slots. If that was an import that can wait, give it its own lane.")
 	lines.add(true, p.longRuns())
 	lines.add(p.Today == nil && !q.processesGiven && q.Size == 0, "For workers of another size, pass --worker-slots.")
 	lines.add(q.assumesReceivers, receiverCountHint)

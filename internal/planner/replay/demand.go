@@ -221,26 +221,6 @@ func (d *Demand) AfterLimits() *Demand {
 	return &after
 }
 
-// Days returns each 24 hours that have traffic, counted back from the end. A rest of under half a day joins the oldest.
-func (d *Demand) Days() []*Demand {
-	const day, minutesOfDay = 24 * 3600, 24 * 60
-	days := make([]*Demand, int(math.Round(d.trace.Length/day)))
-	if len(days) < 2 {
-		return nil
-	}
-	for _, job := range d.jobs {
-		i := min(len(days)-1, max(0, int((d.trace.Length-job.Due)/day)))
-		if days[i] == nil {
-			end := max(0, len(d.minutes)-i*minutesOfDay)
-			days[i] = &Demand{trace: d.trace, scale: d.scale, minutes: d.minutes[max(0, end-minutesOfDay):end]}
-			days[i].work = d.work[max(0, end-minutesOfDay):end]
-		}
-		days[i].jobs = append(days[i].jobs, job)
-		days[i].meanRun += (job.Run - days[i].meanRun) / float64(len(days[i].jobs))
-	}
-	return slices.DeleteFunc(days, func(day *Demand) bool { return day == nil })
-}
-
 // MeanRun returns the average run time.
 func (d *Demand) MeanRun() float64 { return d.meanRun }
 

@@ -193,7 +193,7 @@ func TestALargeHistoryIsSampledWhereItWasBusiest(t *testing.T) {
 		demand := trace.Demand(1, 0)
 		waits, compared := demand.Waits(all(1), 0.99), trace.Compare(all(1), 0.99, 0)
 		if len(trace.Jobs) > 350 || math.Abs(waits.Long-2960) > 150 || math.Abs(waits.WorstAt-imported) > 180 ||
-			compared.Measured < 100 || compared.Measured != compared.Replayed || len(demand.Days()) != 7 {
+			compared.Measured < 100 || compared.Measured != compared.Replayed {
 			t.Errorf("%d jobs in %v give %+v and %+v", len(trace.Jobs), trace.Periods, waits, compared)
 		}
 	})
