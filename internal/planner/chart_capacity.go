@@ -3,17 +3,11 @@ package planner
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"sort"
-	"time"
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
-	"github.com/waybill-go/waybill/sizing"
 )
-
-// The charts in this file have no formulas of their own for a backlog that clears. Each point is the answer of package
-// sizing to a slightly different question, so a chart can't disagree with the figures beside it.
 
 const (
 	hour = 3600.0
@@ -22,8 +16,7 @@ const (
 
 // backlogChart shows the backlog over time, with its uncertainty and the deadline.
 func (r *Report) backlogChart() plot.Chart {
-	q, outage := r.question, r.question.Outage.Seconds()
-	span := r.Within
+	outage, span := r.question.Outage.Seconds(), r.Within
 	if r.Load.Backlog > 0 && !r.endless {
 		span = max(span, r.LatestEnd)
 	} else if r.Load.Backlog == 0 || span == 0 {
@@ -31,16 +24,11 @@ func (r *Report) backlogChart() plot.Chart {
 	}
 	unit, unitName := timeUnit(outage + span)
 	chart := plot.Chart{
-		Title: "Backlog over time", Subtitle: r.backlogText(), XLabel: "Time (" + unitName + ")",
+		Title: "Backlog over time", Subtitle: "The forecast for a steady throughput.", XLabel: "Time (" + unitName + ")",
 		XMax: plot.Limit(1.1*(outage+span)/unit, 12),
 	}
-	courseOf := func(r *Report, speed float64) (usual, latest []plot.Point) {
-		return r.course(speed, chart.XMax*unit-outage, func(at, backlog float64) plot.Point {
-			return plot.Point{X: (outage + at) / unit, Y: backlog}
-		})
-	}
-	usual, latest := courseOf(r, 1)
-	last := latest[len(latest)-1].Y
+	usual, latest := r.course(r.End, r.UsualWait, chart.XMax, unit), r.course(r.LatestEnd, r.LongWait, chart.XMax, unit)
+	last := latest[1].Y
 	if !r.endless {
 		last *= 3 // a steady backlog must not look as if it filled the lane
 	}
@@ -57,26 +45,20 @@ func (r *Report) backlogChart() plot.Chart {
 			Lower: usual, Upper: latest,
 		}}
 	}
-	if !r.endless && r.Load.Samples == 0 { // a measured throughput has no reserve, because its error is known
-		_, slower := courseOf(r, reliedOn)
-		panel.Areas = append(panel.Areas, plot.Area{
-			Name: "If 10% slower", Color: plot.Blue, Opacity: 0.15, Lower: latest, Upper: slower,
-		})
-	}
 	if advised := r.advised(); advised > 0 && (advised != r.AllSlots() || r.RateNeeded > 0) &&
 		(r.Load.Backlog > 0 || r.endless) {
 		line := plot.Line{Name: slotsText(advised), Color: plot.Green, Dashes: plot.Dashed}
 		if r.RateNeeded > 0 {
 			line.Name += " at " + rateText(r.RateNeeded)
 		}
-		line.Name += " (recommended)"
-		line.Points, _ = courseOf(r.with(advised, cmp.Or(r.RateNeeded, r.limit)), 1)
+		other := r.with(advised, cmp.Or(r.RateNeeded, r.limit))
+		line.Name, line.Points = line.Name+" (recommended)", other.course(other.End, other.UsualWait, chart.XMax, unit)
 		panel.Lines = append(panel.Lines, line)
 	}
 	if outage > 0 {
 		chart.XLabel = "Time since the outage began (" + unitName + ")"
 		chart.Marks = append(chart.Marks, plot.Mark{X: outage / unit, Color: plot.Black, Label: "Outage ends"})
-		panel.Lines[0].Points = slices.Concat([]plot.Point{{Y: float64(q.Load.Backlog)}}, usual)
+		panel.Lines[0].Points = slices.Concat([]plot.Point{{Y: float64(r.question.Load.Backlog)}}, usual)
 	}
 	if r.Within > 0 && r.Load.Backlog > 0 {
 		chart.Marks = append(chart.Marks, plot.Mark{X: (outage + r.Within) / unit, Color: plot.Red, Label: "Deadline"})
@@ -85,48 +67,18 @@ func (r *Report) backlogChart() plot.Chart {
 	return chart
 }
 
-func (r *Report) backlogText() string {
-	switch net := r.rate() - r.question.Load.Arrivals; {
-	case net < 0:
-		return "The backlog grows by " + rateText(-net) + "."
-	case r.tooCloseToTell():
-		return "The backlog may never clear."
+// course returns a straight line from the backlog after the outage to its end. If the backlog doesn't end, or there is
+// none, the line runs to xMax. It only uses the answer's own figures, so that the chart can't disagree with them.
+func (r *Report) course(end, wait, xMax, unit float64) []plot.Point {
+	outage, arrivals := r.question.Outage.Seconds(), r.question.Load.Arrivals
+	first := plot.Point{X: outage / unit, Y: float64(r.Load.Backlog)}
+	switch {
 	case r.endless:
-		return "The backlog never clears."
-	case r.Load.Backlog == 0:
-		return "No backlog builds up, and the lane could handle another " + rateText(net) + "."
-	case r.question.Outage > 0:
-		return "After the outage, the backlog shrinks by " + rateText(net) + "."
-	default:
-		return "The backlog shrinks by " + rateText(net) + "."
+		return []plot.Point{first, {X: xMax, Y: first.Y + max(0, arrivals-r.rate())*(xMax*unit-outage)}}
+	case r.Load.Backlog == 0: // the deliveries that arrive while one waits
+		return []plot.Point{{Y: wait * arrivals}, {X: xMax, Y: wait * arrivals}}
 	}
-}
-
-// course returns the typical backlog and the one at the confidence, for at least span seconds. The workers run at a
-// share of their speed. The backlog has shrunk by n deliveries at the time at which a backlog of n would be gone.
-func (r *Report) course(speed, span float64, point func(at, backlog float64) plot.Point) (usual, latest []plot.Point) {
-	const steps = 12
-	load, backlog := r.Load, float64(r.Load.Backlog)
-	load.Arrivals, load.Lease = r.question.Load.Arrivals, 0
-	load.Drain, load.Run = speed*load.Drain, time.Duration(float64(load.Run)/speed)
-	usual, latest = []plot.Point{point(0, backlog)}, []plot.Point{point(0, backlog)}
-	whole, err := sizing.Size(load)
-	if err != nil { // the backlog doesn't clear
-		growth := load.Arrivals - min(load.Drain, cmp.Or(load.RateLimit, load.Drain))
-		usual = append(usual, point(span, max(0, backlog+growth*span)))
-		return usual, usual
-	}
-	if backlog == 0 { // the deliveries that arrive while one waits
-		typical, most := whole.UsualWait*load.Arrivals, whole.LongWait*load.Arrivals
-		return []plot.Point{point(0, typical), point(span, typical)}, []plot.Point{point(0, most), point(span, most)}
-	}
-	for step := 1.0; step <= steps; step++ {
-		load.Backlog = int(math.Ceil(backlog * step * step / (steps * steps))) // the curves bend most at the start
-		part, _ := sizing.Size(load)                                           // it has accepted the whole backlog
-		left := backlog - float64(load.Backlog)
-		usual, latest = append(usual, point(part.End, left)), append(latest, point(part.LatestEnd, left))
-	}
-	return usual, latest
+	return []plot.Point{first, {X: (outage + end) / unit}}
 }
 
 // with returns the forecast for another number of slots and another rate limit. It doesn't plan, which takes longer.
