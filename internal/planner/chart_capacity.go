@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sort"
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
 )
@@ -95,79 +94,6 @@ func (r *Report) with(slots int, limit float64) *Report {
 		other.Load, other.endless = load, true
 	}
 	return other
-}
-
-// slotsChart shows the wait for each number of slots, and marks the numbers that matter.
-func (r *Report) slotsChart() plot.Chart {
-	const steps = 32
-	chart := plot.Chart{
-		Title: "Wait by number of slots", Subtitle: "How long deliveries wait for a slot with more or fewer workers.",
-		XLabel: "Slots of all workers together",
-	}
-	var marked []int
-	mark := func(name string, slots int, color string) {
-		if slots > 0 {
-			marked = append(marked, slots)
-			chart.Marks = append(chart.Marks, plot.Mark{X: float64(slots), Color: color, Label: name + ": " + Count(slots)})
-		}
-	}
-	mark("Today", r.question.Running, plot.Black)
-	if planned := r.AllSlots(); planned != r.question.Running && planned != r.advised() {
-		mark("Planned", planned, plot.Blue)
-	}
-	mark("Recommended", r.advised(), plot.Green)
-	chart.XMax = plot.Limit(max(8, 1.4*float64(slices.Max(marked))), 8)
-
-	most := int(chart.XMax)
-	fewest := 1 + sort.Search(most, func(i int) bool { return !r.with(i+1, r.limit).endless })
-	counts := slices.Clone(marked)
-	for step := 0.0; step <= steps; step++ { // the curves are steepest at the start
-		counts = append(counts, fewest+int(float64(most-fewest)*step*step/(steps*steps)))
-	}
-	slices.Sort(counts)
-
-	lines := []plot.Line{
-		{Name: r.percentile() + " wait", Color: plot.Blue}, {Name: "p50 wait", Color: plot.Blue, Dashes: plot.Dashed},
-	}
-	if r.Load.Backlog > 0 && r.question.Load.Arrivals > 0 { // without arrivals, that is about the longest wait
-		lines = append(lines, plot.Line{Name: "Backlog gone in", Color: plot.Amber})
-	}
-	top := max(0.01, r.Load.Run.Seconds(), 1.2*r.Within)
-	for _, slots := range slices.Compact(counts) {
-		other := r.with(slots, r.limit)
-		if other.endless {
-			continue
-		}
-		usual, long := other.waits()
-		for i, seconds := range []float64{long, usual, other.End}[:len(lines)] {
-			lines[i].Points = append(lines[i].Points, plot.Point{X: float64(slots), Y: seconds})
-		}
-		if slices.Contains(marked, slots) {
-			lines[0].Dots = append(lines[0].Dots, plot.Point{X: float64(slots), Y: long})
-			top = max(top, 1.5*long)
-		}
-	}
-	unit, unitName := timeUnit(top)
-	for _, line := range lines {
-		for _, points := range [][]plot.Point{line.Points, line.Dots} {
-			for i := range points {
-				points[i].Y /= unit
-			}
-		}
-	}
-	panel := plot.Panel{Label: "Wait (" + unitName + ")", Max: plot.Limit(top/unit, 5), Lines: lines}
-	if fewest > 1 {
-		edge := float64(fewest)
-		panel.Areas = []plot.Area{{
-			Name: "Can't keep up", Color: plot.Red, Opacity: 0.1,
-			Lower: []plot.Point{{}, {X: edge}}, Upper: []plot.Point{{Y: panel.Max}, {X: edge, Y: panel.Max}},
-		}}
-	}
-	if r.limit > 0 {
-		chart.Subtitle = r.limitText()
-	}
-	chart.Panels = []plot.Panel{panel}
-	return chart
 }
 
 // timeUnit returns the unit for an axis of that length, in seconds and by name.

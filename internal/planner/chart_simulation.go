@@ -47,10 +47,7 @@ func (t *Timeline) points(unit float64, value func(sizing.Sample) int) (points [
 // WindowChart compares two runs of the same simulation over time, without and with the window.
 func WindowChart(title string, s sizing.Simulation, without, with *Timeline) plot.Chart {
 	end := max(without.last.At, with.last.At, 1)
-	unit, unitName := 1.0, "seconds"
-	if end >= 10*60 {
-		unit, unitName = 60, "minutes"
-	}
+	unit, unitName := timeUnit(end)
 	panel := func(label string, value func(sizing.Sample) int) plot.Panel {
 		lines := []plot.Line{
 			{Name: "Without the window", Color: plot.Red, Points: without.points(unit, value)},

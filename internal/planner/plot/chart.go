@@ -53,9 +53,8 @@ type Line struct {
 	Name   string
 	Color  string
 	Points []Point
-	Dashes string  // the lengths of its dashes and gaps, in pixels
-	Shaded bool    // down to the x axis
-	Dots   []Point // that stand out
+	Dashes string // the lengths of its dashes and gaps, in pixels
+	Shaded bool   // down to the x axis
 }
 
 // Area shades the space between two curves, for example to show uncertainty.
@@ -226,17 +225,15 @@ func (p Panel) draw(on *svg, f frame) {
 			if len(piece) > 1 {
 				on.line(f.all(piece), line.Color, 2.25, line.Dashes)
 			} else if len(piece) == 1 {
-				dots = append(dots, Line{Color: line.Color, Dots: piece})
+				dots = append(dots, Line{Color: line.Color, Points: piece})
 			}
 			piece = nil
 		}
 	}
 	on.end()
-	for _, line := range append(dots, p.Lines...) {
-		for _, dot := range line.Dots {
-			if dot.Y <= p.Max { // false for NaN
-				on.dot(f.at(dot), line.Color)
-			}
+	for _, dot := range dots {
+		if dot.Points[0].Y <= p.Max {
+			on.dot(f.at(dot.Points[0]), dot.Color)
 		}
 	}
 }
