@@ -2,10 +2,7 @@ package planner
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-
-	"github.com/waybill-go/waybill/internal/planner/replay"
 )
 
 // keepToday raises every recommendation to what is running, because the work that wasn't replayed may need all of it.
@@ -82,27 +79,13 @@ func (p *Replay) isOutgrown() bool {
 		live.Arrivals*live.Load.Run.Seconds() > float64(p.Workers*p.WorkerSlots)
 }
 
-// causes lists what can explain why the replay doesn't match what happened.
+// causes says what to do about a replay that doesn't match what happened.
 func (p *Replay) causes() string {
-	const remedy = ". To leave out an unusual time, choose a shorter period with --since and --until."
-	if p.tooEarly {
-		return fmt.Sprintf("That is expected if you have just changed your workers, so check again after %d more deliveries.",
-			enoughDeliveries)
-	}
 	if p.Workers > 0 && p.makesUpForMiss(p.demand.Waits(p.withWorkers(p.Workers+1), p.question.Load.Confidence).Long) {
 		return "The difference is small, but your workers have missed the goal, so plan for one more worker than the replay suggests."
 	}
-	if p.Today.Measured < p.Today.Replayed {
-		return "The lane may have had more slots or higher limits than it has now" + remedy
-	}
-	hasRules := func(r replay.Receiver) bool {
-		return r.Rules.Ordered || !r.Rules.Limit.None() || !r.Rules.PerKey.None()
-	}
-	causes := list{"a time with fewer workers"}
-	causes.add(slices.ContainsFunc(p.trace.Receivers, hasRules), "order or limits")
-	causes.add(p.trace.SharesWorkers, "other lanes that use the same slots")
-	causes.add(p.question.Receivers == 0, "plain Asynq tasks") // an Asynq Outbox
-	return "The cause can be " + strings.Join(causes, ", ") + ", a pause, or a slow database or queue" + remedy
+	return "The cause can be a recent change of your workers or limits, other work that uses the same slots, or a slow " +
+		"database or queue. To leave out an unusual time, choose a shorter period with --since and --until."
 }
 
 // makesUpForMiss reports whether the lane has only narrowly missed its goal, and a replayed wait still meets it if the real

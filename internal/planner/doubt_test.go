@@ -48,7 +48,7 @@ func replayOf(t *testing.T, trace *replay.Trace, q Question) *Report {
 func TestAReplayGivesOneAnswer(t *testing.T) {
 	t.Parallel()
 	type trace = replay.Trace
-	const confident = "Run 4 workers with 5 slots each. 99% of last week's deliveries would then have started within 5s."
+	const confident = "Run 4 workers with 5 slots each. 99% of the deliveries would then have started within 5s."
 	const slow = "With today's 1 worker, the p99 wait comes to 19s."
 	paused := func(tr *trace, _ *Question) {
 		for i := range tr.Jobs {
@@ -79,7 +79,7 @@ func TestAReplayGivesOneAnswer(t *testing.T) {
 			tr.Outages = []replay.Outage{{Period: replay.Period{From: 9 * hour, To: 9*hour + 40}, Receiver: "mail"}}
 		}}, lines: []string{
 			confident, "With today's",
-			"The answer doesn't plan for the outage in this period, when mail couldn't deliver for 40s on Thursday, Jan 1 at 09:00 UTC.",
+			"The answer doesn't plan for outages, such as when mail couldn't deliver for 40s on Thursday, Jan 1 at 09:00 UTC.",
 		}, color: plot.Green},
 		"a pause": {workers: 10, changes: []func(*trace, *Question){paused}, lines: []string{
 			"Don't rely on this answer: the measured p99 wait was 1m1s, but the replay gives 1s for today's 10 workers.",

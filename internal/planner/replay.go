@@ -52,7 +52,6 @@ type Replay struct {
 	other    *Replay // of trace.Other
 	worstAt  float64
 	limited  replay.Receiver
-	tooEarly bool // the replay disagrees, but today's workers haven't had enough deliveries yet
 }
 
 // Period is a time that was replayed.
@@ -162,7 +161,7 @@ func (p *Replay) compare(running Workers) *Today {
 	}
 	if changed := p.trace.SlotsSince.Sub(p.trace.Start).Seconds(); changed > 0 && p.disagrees(whole) {
 		recent := p.trace.Compare(slots, q.Load.Confidence, changed)
-		if p.tooEarly = recent.Deliveries < enoughDeliveries; !p.tooEarly {
+		if recent.Deliveries >= enoughDeliveries {
 			return &Today{
 				Slots: q.Running, Measured: recent.Measured, Replayed: recent.Replayed, Disagrees: p.disagrees(recent),
 				Since: p.trace.SlotsSince,

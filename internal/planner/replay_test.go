@@ -61,7 +61,7 @@ func TestAdviceFromAReplay(t *testing.T) {
 		}, slots: 99, first: "Run 20 workers", also: "Friday, Jan 2 at 09:00 UTC"},
 		"workers were just added": {change: func(tr *trace, q *Question) {
 			tr.SlotsSince, q.Running = start.Add(71*time.Hour), 17
-		}, slots: 17, first: "Don't rely on", also: "expected if you have just changed your workers"},
+		}, slots: 17, first: "Don't rely on", also: "a recent change of your workers"},
 		"workers were added, and are late too": {change: func(tr *trace, q *Question) {
 			tr.SlotsSince, q.Running = start.Add(48*time.Hour), 100
 			for i := 200; i < 300; i++ {
@@ -73,7 +73,7 @@ func TestAdviceFromAReplay(t *testing.T) {
 			for i := 200; i < 300; i++ {
 				tr.Jobs[i].Waited = 0
 			}
-		}, slots: 17, first: "Run 1 worker", also: "since your newest worker started"},
+		}, slots: 17, first: "Run 1 worker", also: "match the measured ones"},
 	} {
 		tr := &trace{Start: start, Length: 3 * day, Lane: "mail", Receivers: []replay.Receiver{{Name: "mail"}}}
 		for i := range 300 {

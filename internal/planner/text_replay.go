@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/planner/replay"
-	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 
@@ -62,26 +61,16 @@ func (p *Replay) advice() string {
 	return capitalized(fmt.Sprintf("%srun %s. %s would then have started within %s.", grown, workers, p.deliveries(), Span(p.Goal)))
 }
 
-// deliveries names those that the goal is for.
+// deliveries names those that the goal is for. The last line of the answer has their period.
 func (p *Replay) deliveries() string {
 	share := fmt.Sprintf("%.10g%% of ", 100*p.question.Load.Confidence)
-	isWeek := math.Abs(p.trace.Length-7*day) < hour
-	chosen := "the " + About(p.trace.Length) + " until " + p.trace.Until.UTC().Format("Jan 2 at 15:04 UTC")
 	switch {
+	case p.Sampled:
+		return share + "the deliveries in the busiest periods"
 	case p.Today == nil:
 		return share + "the jobs in this file"
-	case !p.trace.Until.IsZero() && p.Sampled:
-		return share + "the deliveries in the busiest periods of " + chosen
-	case !p.trace.Until.IsZero():
-		return share + "the deliveries in " + chosen
-	case isWeek && p.Sampled:
-		return share + "the deliveries in last week's busiest periods"
-	case isWeek:
-		return share + "last week's deliveries"
-	case p.Sampled:
-		return share + "the deliveries in the busiest periods of the last " + About(p.trace.Length)
 	}
-	return share + "the deliveries in the last " + About(p.trace.Length)
+	return share + "the deliveries"
 }
 
 // outcome says how the given or running slots do.
@@ -172,12 +161,8 @@ func (p *Replay) outages() string {
 		return ""
 	}
 	longest := slices.MaxFunc(all, func(a, b replay.Outage) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
-	what := fmt.Sprintf("%s couldn't deliver for %s on %s",
+	return fmt.Sprintf("The answer doesn't plan for outages, such as when %s couldn't deliver for %s on %s.",
 		cmp.Or(longest.Receiver, "the lane"), About(longest.To-longest.From), p.moment(longest.From))
-	if len(all) == 1 {
-		return "The answer doesn't plan for the outage in this period, when " + what + "."
-	}
-	return fmt.Sprintf("The answer doesn't plan for the %d outages in this period. In the longest one, %s.", len(all), what)
 }
 
 // longRuns warns if a file has runs that Waybill would cancel. A lane's receivers get advice of their own.
@@ -218,27 +203,11 @@ func (p *Replay) input() string {
 		text += " from " + p.moment(0) + " to " + p.moment(p.trace.Length)
 	}
 	text += ", with an average run time of " + About(p.demand.MeanRun()) + "."
-	var included list
-	included.add(p.Retries > 0, words.Count(p.Retries, "retry", "retries"))
-	included.add(p.Waiting > 0, words.Count(p.Waiting, "waiting delivery", "waiting deliveries"))
-	included.add(p.Expired > 0, words.Count(p.Expired, "expired delivery", "expired deliveries"))
-	if included != nil {
-		text += " It includes the work of " + phrase.List(included) + "."
-	}
-	if today := p.Today; today != nil && today.Slots > 0 && p.doubt() == "" {
-		text += " Its waits match the measured ones"
-		if !today.Since.IsZero() {
-			text += " since your newest worker started"
-		}
-		text += "."
+	if p.Today != nil && p.Today.Slots > 0 && p.doubt() == "" {
+		text += " Its waits match the measured ones."
 	}
 	if p.Sampled {
-		var periods []string
-		for _, period := range p.Periods {
-			periods = append(periods, period.From.UTC().Format("Mon Jan 2 15:04")+" for "+About(period.To.Sub(period.From).Seconds()))
-		}
-		text += " There was too much to read it all, so these are the busiest periods (UTC): " + strings.Join(periods, ", ") +
-			". Counts for each minute cover the rest."
+		text += " There was too much to read it all, so these are from the busiest periods, and counts for each minute cover the rest."
 	}
 	return strings.Join(append([]string{text}, p.trace.Notes...), " ")
 }
