@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/minheap"
 	"github.com/waybill-go/waybill/internal/base/runtimes"
 )
 
@@ -36,6 +37,8 @@ type message struct {
 	claim uint32
 }
 
+func (m message) Before(other message) bool { return m.row < other.row }
+
 // Kinds of events. Events at the same time happen in this order.
 const (
 	faultBegins = iota
@@ -54,7 +57,7 @@ type event struct {
 	life     uint32 // the event is void if the relay or worker was killed since; of a row, its claim
 }
 
-func (e event) before(other event) bool {
+func (e event) Before(other event) bool {
 	return e.at < other.at ||
 		(e.at == other.at && cmp.Or(cmp.Compare(e.kind, other.kind), cmp.Compare(e.sequence, other.sequence)) < 0)
 }
@@ -66,7 +69,7 @@ type engine struct {
 	Simulation
 	result   Result
 	now      time.Duration
-	events   heap[event]
+	events   minheap.Of[event]
 	sequence uint64
 
 	rows  []row
@@ -81,8 +84,8 @@ type engine struct {
 	polls     int           // after notifications; MaxEvents leaves them out, because a row causes at most one
 
 	queue   fifo[message]
-	sent    fifo[sending] // in their order, to find rows that expire and messages that are lost
-	expired heap[message] // rows that may be claimed again, oldest first
+	sent    fifo[sending]       // in their order, to find rows that expire and messages that are lost
+	expired minheap.Of[message] // rows that may be claimed again, oldest first
 
 	relays    []relay
 	looked    []waybill.Row // the rows of the last look; their memory is reused
@@ -110,8 +113,6 @@ func newEngine(s Simulation) *engine {
 	}
 	e.rows = make([]row, len(e.dueAt))
 	e.result.Rows = len(e.rows)
-	e.events.less = event.before
-	e.expired.less = func(a, b message) bool { return a.row < b.row }
 	for i := range e.relays {
 		e.startRelay(i, s.Poll*time.Duration(i)/time.Duration(s.Relays))
 	}
@@ -132,13 +133,13 @@ func newEngine(s Simulation) *engine {
 
 func (e *engine) add(at time.Duration, kind uint8, who int, life uint32) {
 	e.sequence++
-	e.events.push(event{at: at, sequence: e.sequence, kind: kind, who: int32(who), life: life})
+	e.events.Push(event{at: at, sequence: e.sequence, kind: kind, who: int32(who), life: life})
 }
 
 func (e *engine) run() {
 	e.result.End = EndSettled
 	for n := 0; e.result.Settled < len(e.rows); n++ {
-		next := e.events.pop()
+		next := e.events.Pop()
 		if n-e.polls >= e.MaxEvents || next.at > longest {
 			e.result.End = EndLimit
 			break
@@ -182,7 +183,7 @@ func (e *engine) happen(next event) {
 	case faultEnds:
 		e.endFault(e.Faults[next.who])
 	case leaseEnds:
-		e.expired.push(message{next.who, next.life})
+		e.expired.Push(message{next.who, next.life})
 	case relayPolls, relaySends:
 		switch r := &e.relays[next.who]; {
 		case r.life != next.life: // it was killed
@@ -219,43 +220,6 @@ func (q *fifo[T]) push(item T) { *q = append(*q, item) }
 func (q *fifo[T]) pop() (item T) {
 	item, *q = (*q)[0], (*q)[1:]
 	return item
-}
-
-// heap returns its smallest item first. container/heap would allocate for each item.
-type heap[T any] struct {
-	items []T
-	less  func(a, b T) bool
-}
-
-func (h *heap[T]) len() int { return len(h.items) }
-
-func (h *heap[T]) push(item T) {
-	h.items = append(h.items, item)
-	for i := len(h.items) - 1; i > 0; {
-		parent := (i - 1) / 2
-		if !h.less(h.items[i], h.items[parent]) {
-			return
-		}
-		h.items[i], h.items[parent] = h.items[parent], h.items[i]
-		i = parent
-	}
-}
-
-func (h *heap[T]) pop() T {
-	smallest, last := h.items[0], len(h.items)-1
-	h.items[0] = h.items[last]
-	h.items = h.items[:last]
-	for i := 0; ; {
-		child := 2*i + 1
-		if child+1 < last && h.less(h.items[child+1], h.items[child]) {
-			child++
-		}
-		if child >= last || !h.less(h.items[child], h.items[i]) {
-			return smallest
-		}
-		h.items[i], h.items[child] = h.items[child], h.items[i]
-		i = child
-	}
 }
 
 // Each use of random numbers has its own source, so that the uses do not affect each other.

@@ -160,7 +160,7 @@ func (e *engine) sendNext(r *relay) {
 		for len(r.unsent) > 0 {
 			m := r.unsent.pop()
 			e.rows[m.row].expiresAt = e.now
-			e.expired.push(m)
+			e.expired.Push(m)
 			e.writes++
 		}
 	} else {
@@ -172,8 +172,8 @@ func (e *engine) sendNext(r *relay) {
 // claimExpired claims expired rows, oldest first.
 func (e *engine) claimExpired(r *relay, limit int) (claimed int) {
 	e.findExpired(r)
-	for claimed < limit && e.expired.len() > 0 {
-		if m := e.expired.pop(); e.isExpired(m) {
+	for claimed < limit && len(e.expired) > 0 {
+		if m := e.expired.Pop(); e.isExpired(m) {
 			e.claim(r, m.row)
 			claimed++
 		}
@@ -187,7 +187,7 @@ func (e *engine) findExpired(r *relay) {
 		if r.window != nil && row.enqueuedAt >= e.now-r.window.Hold() {
 			return // its message may still be queued, and so may all later ones
 		}
-		e.expired.push(e.sent.pop().message)
+		e.expired.Push(e.sent.pop().message)
 	}
 }
 

@@ -108,10 +108,10 @@ func gather(keys [][]Job, receiver Receiver, delay float64) (calls []Job) {
 	var turns ends // the job is an index of keys
 	for i, pieces := range keys {
 		own[i].Limit = receiver.Rules.PerKey
-		turns.push(end{at: pieces[0].Due, job: int32(i)})
+		turns.Push(end{at: pieces[0].Due, job: int32(i)})
 	}
 	for len(turns) > 0 {
-		turn := turns.pop()
+		turn := turns.Pop()
 		pieces := keys[turn.job]
 		call := pieces[0]
 		call.ready, call.events = turn.at, 0
@@ -127,7 +127,7 @@ func gather(keys [][]Job, receiver Receiver, delay float64) (calls []Job) {
 		call.Run *= float64(max(1, call.events/size)) // if there were too many pieces to keep each within a call
 		calls, keys[turn.job] = append(calls, call), pieces
 		if len(pieces) > 0 {
-			turns.push(end{at: max(pieces[0].Due, call.ready+call.Run), job: turn.job})
+			turns.Push(end{at: max(pieces[0].Due, call.ready+call.Run), job: turn.job})
 		}
 	}
 	return calls

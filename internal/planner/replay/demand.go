@@ -184,7 +184,7 @@ func (g *gate) pass(job *Job) {
 		return
 	}
 	if g.Concurrency > 0 && len(g.running) == g.Concurrency {
-		job.ready = max(job.ready, g.running.pop().at)
+		job.ready = max(job.ready, g.running.Pop().at)
 	}
 	if g.Rate > 0 {
 		now := time.UnixMicro(int64(min(job.ready, never) * 1e6))
@@ -193,7 +193,7 @@ func (g *gate) pass(job *Job) {
 		g.bucket = g.Spend(g.Refill(g.bucket, now), 1, now)
 	}
 	if g.Concurrency > 0 {
-		g.running.push(end{at: job.ready + job.Run})
+		g.running.Push(end{at: job.ready + job.Run})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/minheap"
 	"github.com/waybill-go/waybill/internal/engine/window"
 	"github.com/waybill-go/waybill/internal/flow/share"
 )
@@ -84,10 +85,10 @@ func (p *play) advance() bool {
 		arrival = p.jobs[p.arrived].ready
 	}
 	switch {
-	case p.wake < min(arrival, p.delayed.first(), p.running.first()):
+	case p.wake < min(arrival, firstOf(p.delayed), firstOf(p.running)):
 		p.now = p.wake
-	case len(p.running) > 0 && p.running[0].at <= min(arrival, p.delayed.first()):
-		run := p.running.pop()
+	case len(p.running) > 0 && p.running[0].at <= min(arrival, firstOf(p.delayed)):
+		run := p.running.Pop()
 		job := &p.jobs[run.job]
 		p.now = run.at
 		p.fleet.end(run.worker, job.Receiver, p.sharedKey(job), duration(job.Run), p.now)
@@ -98,7 +99,7 @@ func (p *play) advance() bool {
 			}
 		}
 	case len(p.delayed) > 0 && p.delayed[0].at <= arrival:
-		due := p.delayed.pop()
+		due := p.delayed.Pop()
 		key := p.rowsOf(&p.jobs[due.job])
 		p.now, key.aside = due.at, slices.DeleteFunc(key.aside, func(i int32) bool { return i == due.job })
 		key.again = append(key.again, due.job)
@@ -199,11 +200,11 @@ func (p *play) take(i, worker int32, fits bool, yield func(*Job, float64) bool) 
 	if !fits {
 		key := p.keys[job.Key]
 		key.claimed, key.aside = key.claimed-1, append(key.aside, i)
-		p.delayed.push(end{at: p.now + share.KeyDelay(duration(job.Run)).Seconds(), job: i})
+		p.delayed.Push(end{at: p.now + share.KeyDelay(duration(job.Run)).Seconds(), job: i})
 		return true
 	}
 	p.fleet.start(worker, job.Receiver, p.sharedKey(job), p.now)
-	p.running.push(end{at: p.now + p.slowdown*job.Run, job: i, worker: worker})
+	p.running.Push(end{at: p.now + p.slowdown*job.Run, job: i, worker: worker})
 	return p.report(job, yield)
 }
 
@@ -258,37 +259,15 @@ type end struct {
 	job, worker int32
 }
 
-// ends is a heap with the earliest end first. container/heap would allocate for each run.
-type ends []end
+func (e end) Before(other end) bool { return e.at < other.at }
 
-func (h ends) first() float64 {
+type ends = minheap.Of[end]
+
+func firstOf(h ends) float64 {
 	if len(h) == 0 {
 		return math.Inf(1)
 	}
 	return h[0].at
-}
-
-func (h *ends) push(e end) {
-	*h = append(*h, e)
-	for all, i := *h, len(*h)-1; i > 0 && all[i].at < all[(i-1)/2].at; i = (i - 1) / 2 {
-		all[i], all[(i-1)/2] = all[(i-1)/2], all[i]
-	}
-}
-
-func (h *ends) pop() end {
-	all, last := *h, len(*h)-1
-	first := all[0]
-	all[0], *h = all[last], all[:last]
-	for i, child := 0, 1; child < last; i, child = child, 2*child+1 {
-		if child+1 < last && all[child+1].at < all[child].at {
-			child++
-		}
-		if all[i].at <= all[child].at {
-			break
-		}
-		all[i], all[child] = all[child], all[i]
-	}
-	return first
 }
 
 // slice is a few seconds of the coarse replay.
