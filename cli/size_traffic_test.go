@@ -46,7 +46,7 @@ func TestSizeFromCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		jobs.Runs = slices.Repeat([]time.Duration{time.Second}, len(jobs.Due))
-		jobs.Minutes, jobs.Periods = slices.Repeat([]float64{19 * 60}, 1000), []files.Period{{To: 4 * time.Minute}}
+		jobs.Minutes, jobs.Period = slices.Repeat([]float64{19 * 60}, 1000), files.Period{To: 4 * time.Minute}
 		q := planner.Question{Load: sizing.NewLoad(0)}
 		source, err := planner.FromFile("counts.csv", jobs, q)
 		if err != nil {

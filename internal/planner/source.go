@@ -86,11 +86,7 @@ func traceOf(jobs *files.Jobs) *replay.Trace {
 		t.Other.Interval = (jobs.Rounding - jobs.Interval).Seconds()
 	}
 	if jobs.Minutes != nil {
-		var periods []replay.Period
-		for _, period := range jobs.Periods {
-			periods = append(periods, replay.Period{From: period.From.Seconds(), To: period.To.Seconds()})
-		}
-		t.SetSample(periods, jobs.Minutes)
+		t.SetSample(replay.Period{From: jobs.Period.From.Seconds(), To: jobs.Period.To.Seconds()}, jobs.Minutes)
 	}
 	return t
 }

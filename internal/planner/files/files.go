@@ -16,7 +16,7 @@
 //     with #.
 //   - A job without a run time borrows that of another job.
 //   - An interval without a value has no jobs, except in a running total, where the next value includes them.
-//   - If the counts add up to more than [MaxRows], "bridge size" replays the busiest periods job by job, and the rest
+//   - If the counts add up to more than [MaxRows], "bridge size" replays the busiest period job by job, and the rest
 //     by its counts. "bridge simulate" refuses such a file.
 package files
 
@@ -63,9 +63,9 @@ type Jobs struct {
 	// Doubts has the other guesses that could change the answer, each with the flag that settles it.
 	Doubts []string
 
-	// If the counts add up to more than MaxRows, Due only has the jobs of the busiest Periods, and Minutes has the number
+	// If the counts add up to more than MaxRows, Due only has the jobs of the busiest Period, and Minutes has the number
 	// of jobs in each minute of the whole file.
-	Periods []Period
+	Period  Period
 	Minutes []float64
 }
 

@@ -27,13 +27,12 @@ func spread(spans []span, all *Jobs) (first time.Duration, err error) {
 	for i := range spans {
 		spans[i].From, spans[i].To = spans[i].From-first, spans[i].To-first
 	}
-	periods := []Period{{0, math.MaxInt64}}
+	all.Period = Period{0, math.MaxInt64}
 	if total > MaxRows {
 		if all.Minutes, err = minutesOf(spans); err != nil {
 			return 0, err
 		}
-		all.Periods = busiest(all.Minutes)
-		periods = all.Periods
+		all.Period = busiest(all.Minutes)
 	}
 	known := where(spans, func(s span) bool { return s.run >= 0 && s.jobs > 0 })
 	random, owed := rand.New(rand.NewPCG(3, 3)), 0.5 // owed carries fractions of a job over to the next span
@@ -42,12 +41,10 @@ func spread(spans []span, all *Jobs) (first time.Duration, err error) {
 		if s.run < 0 && len(known) > 0 {
 			s.run = known[i%len(known)].run
 		}
-		for _, period := range periods {
-			part, share := s.within(period)
-			for owed += share * s.jobs; owed >= 1; owed-- {
-				due := part.From + time.Duration(random.Float64()*float64(part.To-part.From))
-				jobs = append(jobs, job{due, time.Duration(random.ExpFloat64() * float64(s.run))})
-			}
+		part, share := s.within(all.Period)
+		for owed += share * s.jobs; owed >= 1; owed-- {
+			due := part.From + time.Duration(random.Float64()*float64(part.To-part.From))
+			jobs = append(jobs, job{due, time.Duration(random.ExpFloat64() * float64(s.run))})
 		}
 	}
 	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a.due, b.due) })
@@ -94,44 +91,16 @@ func minutesOf(spans []span) ([]float64, error) {
 	return minutes, nil
 }
 
-// busiest returns a few periods around the highest peaks, oldest first. Together they have at most MaxRows jobs.
-func busiest(minutes []float64) (periods []Period) {
-	const mostPeriods, jobsOfPeriod = 5, 200_000
-	left, room := slices.Clone(minutes), float64(MaxRows) // a minute that is taken becomes negative
-	at := func(i int) float64 {
-		if i < 0 || i >= len(left) {
-			return -1
-		}
-		return left[i]
-	}
-	for len(periods) < mostPeriods {
-		from := slices.Index(left, slices.Max(left))
-		to, jobs := from+1, left[from]
-		if jobs <= 0 || jobs > room {
-			break
-		}
-		for {
-			next := max(at(from-1), at(to))
-			if next < 0 || jobs+next > min(jobsOfPeriod, room) {
-				break
-			}
-			if jobs += next; next == at(to) {
-				to++
-			} else {
-				from--
-			}
-		}
-		for i := from; i < to; i++ {
-			left[i] = -1
-		}
-		periods, room = append(periods, Period{time.Duration(from) * time.Minute, time.Duration(to) * time.Minute}), room-jobs
-	}
-	slices.SortFunc(periods, func(a, b Period) int { return cmp.Compare(a.From, b.From) })
-	for i := len(periods) - 1; i > 0; i-- {
-		if periods[i-1].To == periods[i].From {
-			periods[i-1].To = periods[i].To
-			periods = slices.Delete(periods, i, i+1)
+// busiest returns the period around the highest peak. It stops well short of MaxRows, so that a replay stays quick.
+func busiest(minutes []float64) Period {
+	from := slices.Index(minutes, slices.Max(minutes))
+	to := from + 1
+	for jobs := minutes[from]; jobs < MaxRows/4 && to-from < len(minutes); {
+		if from == 0 || (to < len(minutes) && minutes[to] >= minutes[from-1]) {
+			jobs, to = jobs+minutes[to], to+1
+		} else {
+			jobs, from = jobs+minutes[from-1], from-1
 		}
 	}
-	return periods
+	return Period{time.Duration(from) * time.Minute, time.Duration(to) * time.Minute}
 }

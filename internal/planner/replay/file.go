@@ -17,14 +17,14 @@ func FromTimes(start time.Time, due, runs []time.Duration) *Trace {
 	return t
 }
 
-// SetSample says that the jobs of FromTimes are only those of a file's busiest periods. minutes has the number of jobs in
+// SetSample says that the jobs of FromTimes are only those of a file's busiest period. minutes has the number of jobs in
 // each minute of the whole file.
-func (t *Trace) SetSample(periods []Period, minutes []float64) {
+func (t *Trace) SetSample(period Period, minutes []float64) {
 	meanRun := 0.0
 	for i := range t.Jobs {
 		meanRun += t.Jobs[i].Run / float64(len(t.Jobs))
 	}
-	t.Periods, t.Minutes, t.Length = periods, minutes, 60*float64(len(minutes))
+	t.Periods, t.Minutes, t.Length = []Period{period}, minutes, 60*float64(len(minutes))
 	for _, runs := range minutes {
 		t.Work = append(t.Work, runs*meanRun)
 	}
