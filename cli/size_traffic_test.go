@@ -76,7 +76,7 @@ func TestSizeForAWait(t *testing.T) {
 			// A slot starts three of these runs within 5 s.
 			{"size --wait 5s --json" + file, 0, `"slots_needed": 33`},
 			{"size --wait 5s --slots 33 --check" + file, 0, "Monday, Mar 2 at 09:00 UTC"},
-			{"size --wait 5s --slots 32 --check" + file, 5, "the goal is 5s"},
+			{"size --wait 5s --slots 32 --check" + file, 5, "With 32 slots, the p99 wait comes to 6s"},
 			{"size --wait 1s --check" + file, 6, "nothing to check: pass the slots"},
 			{"size --growth 2" + file, 0, "run 7 workers with 10 slots each"},
 			{"size --slots 8 --processes 2" + file, 0, "Run 9 workers with 4 slots each"},
@@ -85,12 +85,12 @@ func TestSizeForAWait(t *testing.T) {
 			{"size --within 1h" + file, 2, "can't be combined"},
 			{"simulate --slots 1" + file, 0, "3m2"},
 			{"size --live --since 1h --slots 10 --wait 1m --check", 0, "This replays 35 deliveries"},
-			{"size --live --wait 1m --check", 5, "because no worker is running"},
+			{"size --live --wait 1m --check", 5, "No worker is running"},
 			{"size --live --since 2h --until 1h", 1, "30 finished runs"},
 			{"size --live --since 2200-01-01", 1, "30 finished runs"},
 			// By Erlang's formula, the p99 wait is 66 s with 3 slots and 14 s with 4.
 			{"size --arrivals 1/min --run 1m --wait 70s", 0, "Use 3 slots to start 99% of deliveries within 1m10s."},
-			{"size --arrivals 1/min --run 1m --wait 60s --slots 3 --check", 5, "the goal is 1m"},
+			{"size --arrivals 1/min --run 1m --wait 60s --slots 3 --check", 5, "the p99 wait is 1m6s"},
 			{"size --arrivals 1/min --run 1m --wait 60s --slots 4 --check", 0, "assumes evenly random arrivals"},
 			{"size --backlog 1000 --run 1s --wait 10s", 0, "Use 99 slots"},
 			{"size --backlog 1000 --run 1s --wait 10s --rate-limit 5", 0, "5/s is too slow to start"},

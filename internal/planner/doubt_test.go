@@ -208,9 +208,6 @@ func TestAQuestionWithoutSlotsDoesNotDenyTheRunningWorkers(t *testing.T) {
 				t.Errorf("with %d workers, the answer is %q", workers, lines)
 			}
 		}
-		if reason := p.shortfall(); (reason == "no worker is running") != (workers == 0) {
-			t.Errorf("with %d workers, a check fails because %s", workers, reason)
-		}
 	}
 }
 

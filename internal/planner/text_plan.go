@@ -158,23 +158,6 @@ func (r *Report) steadyWaits() string {
 		About(r.UsualWait), r.percentile(), About(r.LongWait))
 }
 
-// Shortfall explains why TooFewSlots is true, as the end of a sentence.
-func Shortfall(r *Report) string {
-	switch {
-	case r.Replay != nil:
-		return r.Replay.shortfall()
-	case r.endless:
-		return "the workers can't keep up"
-	case r.waitsTooLong():
-		_, long := r.waits()
-		return fmt.Sprintf("the %s wait is %s, and the goal is %s", r.percentile(), Short(long), Span(r.WaitGoal))
-	case r.Within == 0 || r.onlyLacksReserve():
-		return "the slots don't leave the recommended reserve"
-	}
-	return fmt.Sprintf("finishing can take %s (%s), and the deadline is %s",
-		Short(r.LatestEnd), r.percentile(), Span(r.Within))
-}
-
 // Command returns the command that asks the question, unless that is about a running lane.
 func (q *Question) Command() string {
 	flags, load := list{"bridge size"}, q.Load

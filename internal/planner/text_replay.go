@@ -221,14 +221,3 @@ func (p *Replay) moment(at float64) string {
 }
 
 func (p *Replay) percentile() string { return fmt.Sprintf("p%.10g", 100*p.question.Load.Confidence) }
-
-func (p *Replay) shortfall() string {
-	if p.LongWait <= p.Goal {
-		if p.question.Running > 0 {
-			return "--slots is 0"
-		}
-		return "no worker is running"
-	}
-	seconds, _ := p.wait()
-	return fmt.Sprintf("the %s wait is %s, and the goal is %s", p.percentile(), About(seconds), Span(p.Goal))
-}
