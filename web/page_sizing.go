@@ -55,7 +55,7 @@ func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 // Measurements returns what is measured on the lane, as the command prints it.
 func (l *lanePage) Measurements() []string {
 	if l.Plan == nil {
-		return l.Lines()
+		return planner.Measurements(&l.laneData.Lane, nil)
 	}
 	return planner.Measurements(&l.laneData.Lane, l.Plan.Advice)
 }

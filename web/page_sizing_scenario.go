@@ -220,10 +220,10 @@ func (s *scenario) check() error {
 func (*scenario) Presets() []preset { return presets }
 
 // Inputs returns the inputs that are folded away, or the ones that the question needs.
-func (s *scenario) Inputs(folded bool) (all []sliderView) {
+func (s *scenario) Inputs(folded bool) (all []slider) {
 	for _, in := range s.inputs {
 		if in.folded == folded && (!s.Replays || slices.Contains(replayInputs, in.Name) || in.err != nil) {
-			all = append(all, sliderView{in})
+			all = append(all, in)
 		}
 	}
 	return all
@@ -341,11 +341,8 @@ func (s *slider) parse(text string, api bool) (float64, error) {
 	return float64(n), err
 }
 
-// sliderView has the methods for the template. Those of slider itself would be a part of the API.
-type sliderView struct{ slider }
-
 // Mistake says why the value can't be used, or is empty.
-func (s sliderView) Mistake() string {
+func (s slider) Mistake() string {
 	if s.err == nil {
 		return ""
 	}
@@ -353,10 +350,10 @@ func (s sliderView) Mistake() string {
 }
 
 // IsTime reports whether the value is a duration.
-func (s sliderView) IsTime() bool { return s.Unit == inSeconds }
+func (s slider) IsTime() bool { return s.Unit == inSeconds }
 
 // Min returns the slider's left end. For slots it isn't 0, because that would jump to the recommended number.
-func (s sliderView) Min() float64 {
+func (s slider) Min() float64 {
 	if s.Optional && s.Name != "workers" {
 		return 0
 	}
@@ -364,7 +361,7 @@ func (s sliderView) Min() float64 {
 }
 
 // Written returns the value as people write it.
-func (s sliderView) Written() string {
+func (s slider) Written() string {
 	switch {
 	case s.err != nil:
 		return s.typed

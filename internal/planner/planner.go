@@ -1,9 +1,6 @@
 // Package planner tells you how many workers and how long a lease a load needs, in numbers, words and charts. The command
 // size and the dashboard both ask through [Answer]. It has two models: a replay of recorded traffic, and the formulas of
 // package sizing, which only need averages.
-//
-// The API of package web names Report and Lane, so their exported fields and methods stay forever. Add a function
-// instead of a method.
 package planner
 
 import (

@@ -145,14 +145,10 @@ func (r *Report) Input() string {
 	return "This is based on " + rate + "."
 }
 
-// Lines returns the measurements.
-func (l *Lane) Lines() []string { return l.lines(true) }
-
 // Measurements returns the measurements that go with a report, which may be nil. Beside a replay, the waits in the queue
 // are left out, because they are only a part of the wait that it reports.
-func Measurements(l *Lane, r *Report) []string { return l.lines(r == nil || r.Replay == nil) }
-
-func (l *Lane) lines(forAverages bool) []string {
+func Measurements(l *Lane, r *Report) []string {
+	forAverages := r == nil || r.Replay == nil
 	waiting := fmt.Sprintf("Lane %s has %s in its queue, and %s due", l.Lane,
 		words.Count(l.Queued, "message", "messages"), words.Count(l.Due, "more delivery is", "more deliveries are"))
 	if l.Limits != "" {
