@@ -7,7 +7,6 @@ var mysql = dialect{
 	byDue:      ` FORCE INDEX (by_due)`,
 	heldAfter:  `available_at = @key AND id > @after ORDER BY id`,
 	inRows:     `id IN (@rows)`,
-	setTarget:  `target = @target`,
 	eventBytes: `LENGTH(payload) + COALESCE(LENGTH(headers), 0)`,
 	update: func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation {
 		const unindexed = `max_attempts >= 0`

@@ -8,7 +8,6 @@ var postgres = dialect{
 	heldAfter: `(available_at, id) > (@key::timestamptz, @after::bigint) AND available_at <= @key::timestamptz
          ORDER BY available_at, id`,
 	inRows:     `id = ANY(@rows::bigint[])`,
-	setTarget:  `target = @target, target_digest = @digest`,
 	eventBytes: `octet_length(payload::text) + COALESCE(octet_length(headers::text), 0)`,
 	update: func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation {
 		rows := `id = ANY(@rows::bigint[]) AND ` + condition

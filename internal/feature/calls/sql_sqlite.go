@@ -7,7 +7,6 @@ var sqlite = dialect{
 	byDue:      ` INDEXED BY waybill_delivery_due`,
 	heldAfter:  `available_at = @key AND id > @after ORDER BY id`,
 	inRows:     `id IN (SELECT value FROM json_each(@rows))`,
-	setTarget:  `target = @target, target_digest = @digest`,
 	eventBytes: `octet_length(payload) + COALESCE(octet_length(headers), 0)`,
 	update: func(assignments, condition string, _ sqldb.RowLock) sqldb.Operation {
 		return sqldb.Plain(`UPDATE waybill_delivery SET ` + assignments + `

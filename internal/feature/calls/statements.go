@@ -14,10 +14,10 @@ func IsFollower(table, row string) string {
 }
 
 type statements struct {
-	candidates, next, keyless, leaders, lastSplit, marked string
+	candidates, next, leaders, lastSplit, marked string
 
 	// These change some of @rows, and return their ids.
-	mark, claim, tried, setKey          sqldb.Operation
+	mark, claim, tried                  sqldb.Operation
 	claimUntried, reserve               sqldb.Operation
 	limit, limitNext, stepAside, rejoin sqldb.Operation
 	succeed                             sqldb.Operation `sql:"optional"` // claim and ack in one
@@ -29,7 +29,6 @@ type dialect struct {
 	byDue           string // the hint for the index of due rows
 	heldAfter       string // selects and sorts the rows of @key with ids above @after
 	inRows          string // the id is one of @rows
-	setTarget       string // to @target, whose digest is @digest
 	eventBytes, now string
 	update          func(assignments, condition string, lock sqldb.RowLock) sqldb.Operation
 	succeed         sqldb.Operation
@@ -44,10 +43,6 @@ const (
 // stillFollows is false once a relay, another call or an earlier try of End has changed the row.
 const stillFollows = `status <> 'claimed' AND leader_id = @leader AND leader_claimed_at = @leader_claimed_at
        AND (claimed_at IS NULL OR claimed_at < @claimed_at)`
-
-// isUntried selects rows without a key that no receiver has seen. A key would change the idempotency key of the others.
-// It goes by the claim, because neither a run that a stop has interrupted nor an operator's retry leaves any other trace.
-const isUntried = `target = '' AND claimed_at IS NULL`
 
 func (d dialect) statements() *statements {
 	pending := d.delivery + d.byDue + ` WHERE status = 'pending' AND receiver = @receiver AND `
@@ -115,13 +110,6 @@ SELECT id, event_id, receiver, target, attempts + 1, max_attempts, due_at, enque
 		stepAside: d.update(`available_at = CASE WHEN @until > `+d.now+` THEN @until ELSE `+d.now+` END,
        call_limit = @size, leader_id = @mark`,
 			`status <> 'claimed' AND leader_id = @leader`, sqldb.AwaitLocked),
-
-		keyless: `
-SELECT id, event_id, COALESCE(` + ofEvent(d.eventBytes) + `, 0)
-  FROM (SELECT * FROM ` + pending + d.heldAfter + ` LIMIT @page) AS d
- WHERE ` + isUntried + ` ORDER BY id`,
-
-		setKey: d.update(d.setTarget+`, available_at = `+d.now, `status <> 'claimed' AND `+isUntried, sqldb.SkipLocked),
 
 		// A pending row has the start of its last run, by which package deferral wakes it after an outage.
 		tried: d.update(`taken_at = claimed_at`, `leader_id = @leader AND taken_at IS NULL`, sqldb.AwaitLocked),
