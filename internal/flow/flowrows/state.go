@@ -42,10 +42,6 @@ type memory struct {
 	NotBefore time.Time `json:"not_before,omitzero"` // its limit allows no claim, unless a run ends
 	ChangedAt time.Time `json:"changed_at,omitzero"` // of the rules by which Claimed was counted
 	Blocks    bool      `json:"blocks,omitempty"`    // by these rules, a failed delivery blocks its key
-
-	// These are only for a member of a shared rate.
-	Away       time.Duration `json:"away,omitempty"`        // how long it was away when it last came late; this fades
-	ReserveFor time.Duration `json:"reserve_for,omitempty"` // it may reserve what the rate adds in this time
 }
 
 // Reservation has the runs that a receiver or a key has taken from a shared rate in advance.

@@ -36,16 +36,16 @@ var everyReason = []flow.Reason{
 // turn. It reads its inbox, looks at the keys with the oldest turns, takes one row of each in turn, and writes
 // all changes at once. It counts running rows by reading them, because a counter would leak when a worker is killed.
 type claim struct {
-	receiver       string
-	declared       waybill.Receiver // by this program; zero if it has none
-	tables         Tables
-	db             sqldb.Tables // only selects the SQL of a shared rate
-	log            *slog.Logger
-	limit          int
-	slots          int  // see store.ClaimRequest
-	once, inRounds bool // see store.ClaimRequest
-	keyed          bool // even without rules
-	recount        bool // this process has claimed rows without the rules
+	receiver string
+	declared waybill.Receiver // by this program; zero if it has none
+	tables   Tables
+	db       sqldb.Tables // only selects the SQL of a shared rate
+	log      *slog.Logger
+	limit    int
+	slots    int  // see store.ClaimRequest
+	once     bool // see store.ClaimRequest
+	keyed    bool // even without rules
+	recount  bool // this process has claimed rows without the rules
 
 	minTimeLeft time.Duration // see store.ClaimRequest
 	tooLate     []int64       // among the chosen rows
@@ -252,7 +252,6 @@ func (c *claim) readInbox() (sorted bool, err error) {
 		return false, err
 	}
 	c.all.count(rows)
-	c.all.noteReturn(c.inRounds)
 	c.changes.Requests = c.Requests
 	c.changes.AllRequests = len(c.Requests) < inboxSize
 	for _, request := range c.Requests {

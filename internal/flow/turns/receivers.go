@@ -21,7 +21,7 @@
 //
 // receivers.go divides a claim among receivers, claim.go serves the keys of one, and claim_states.go stores their
 // states. key.go decides about one key, latest.go replaces its older rows, and expiry.go drops its expired ones.
-// shared.go and shared_once.go apply a rate that several receivers share, and deferred_tasks.go lets Asynq's tasks pass
+// shared.go applies a rate that several receivers share, and deferred_tasks.go lets Asynq's tasks pass
 // those that keep deferring. tables.go has what a store must read and write for that.
 package turns
 
@@ -403,7 +403,7 @@ func (rs *Receivers) divide(s Store, request store.ClaimRequest, inTx bool, agai
 			again(at.Sub(r.next.now))
 		default:
 			c := claim{receiver: name, log: rs.Log, slots: request.Slots, keyed: keyed, recount: r.recount}
-			c.once, c.inRounds = request.Once, request.InRounds
+			c.once = request.Once
 			if declared := rs.Registry.Receiver(name); declared != nil {
 				c.declared, c.minTimeLeft = *declared, request.MinTimeLeft[name]
 				c.inBulk = dropsInBulk(request, name, inTx)

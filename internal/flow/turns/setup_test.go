@@ -56,7 +56,6 @@ type testBundle struct {
 	slots int
 
 	receiver string // if it isn't the usual one
-	once     bool   // its relay runs in rounds
 
 	names  map[int64]string // by delivery
 	queued map[string]waybill.Message

@@ -80,6 +80,19 @@ func (c *claim) lockShared() (locked bool, err error) {
 	return locked, err
 }
 
+// FoundSharedRateBusy implements the method of store.Store.
+func (rs *Receivers) FoundSharedRateBusy(names []string) (busy bool) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	for _, name := range names {
+		if rs.receiver(name).foundBusy {
+			rs.receiver(name).foundBusy = false
+			busy = true
+		}
+	}
+	return busy
+}
+
 // readWithBalances is Tables.Read that also gives keys their balances, if they can have a shared rate.
 func (c *claim) readWithBalances(query Query, keys []*key) (Found, error) {
 	keysCanHaveRates := c.rules.PerKey.Rate != 0 || c.rules.PerKeySettings
@@ -143,7 +156,7 @@ func (a *allowance) refillShared(released int) {
 		return
 	}
 	// What was reserved at a high rate could take hours to run, or to pay off, after the rate has been lowered.
-	excess := max(a.Reserved.Runs-a.mostReserved(), 0)
+	excess := max(a.Reserved.Runs-a.batch(), 0)
 	a.Reserved.Runs -= excess
 	a.shared.giveBack(released + excess) // before the refill, which caps the balance at one burst
 	a.shared.refill(a.now, a.limit)
@@ -187,7 +200,6 @@ func (a *allowance) spendShared() {
 		a.Reserved = flowrows.Reservation{}
 	default:
 		a.shared.take(1)
-		a.ReserveFor = max(a.ReserveFor-a.limit.TimeFor(1), 0) // this run counts towards its part
 	}
 }
 
@@ -197,7 +209,7 @@ func (a *allowance) waitsForShared() bool { return a.sharedRoom() == 0 && a.ownR
 // reserve returns when its next runs may start. It never has more than one reservation.
 func (a *allowance) reserve() time.Time {
 	if a.Reserved.Runs == 0 {
-		runs := min(a.mostReserved(), a.ownRoom())
+		runs := min(a.batch(), a.ownRoom())
 		a.shared.take(runs)
 		a.Reserved = flowrows.Reservation{Runs: runs, At: a.sharedReaches(0)}
 	}

@@ -59,16 +59,12 @@ func (b *testBundle) fireFor(receiver, key string, n int) {
 	must(b.store.FireAll(b.Context(), slices.Repeat([]any{event}, n)...))(b.T)
 }
 
-func claimAll(ctx context.Context, st store.Store, receiver string) ([]waybill.Message, error) {
-	return claimRound(ctx, st, receiver, false)
-}
-
-func claimRound(ctx context.Context, st store.Store, receiver string, once bool) (claimed []waybill.Message, err error) {
+func claimAll(ctx context.Context, st store.Store, receiver string) (claimed []waybill.Message, err error) {
 	for more := true; more && err == nil; {
 		var rows []store.Claimed
 		more = false
 		rows, err = st.Claim(ctx, store.ClaimRequest{
-			Relay: "relay", Receivers: []string{receiver}, Limit: 500, Lease: 1000 * time.Hour, InRounds: once,
+			Relay: "relay", Receivers: []string{receiver}, Limit: 500, Lease: 1000 * time.Hour,
 			Again: func(after time.Duration) { more = more || after == 0 },
 		})
 		for _, row := range rows {
@@ -80,7 +76,7 @@ func claimRound(ctx context.Context, st store.Store, receiver string, once bool)
 
 func (b *testBundle) claimFor(receiver string, want int) []waybill.Message {
 	b.Helper()
-	claimed := must(claimRound(b.Context(), b.store, receiver, b.once))(b.T)
+	claimed := must(claimAll(b.Context(), b.store, receiver))(b.T)
 	if want >= 0 && len(claimed) != want {
 		b.Fatalf("%s has claimed %d rows, want %d", receiver, len(claimed), want)
 	}
