@@ -13,7 +13,6 @@ import (
 	"github.com/waybill-go/waybill/internal/engine/ability"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
 	"github.com/waybill-go/waybill/internal/status/figures"
-	"github.com/waybill-go/waybill/internal/status/problem"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/sizing"
 	"github.com/waybill-go/waybill/store"
@@ -122,7 +121,6 @@ func measureLane(
 		return running.plansFor(r) && !r.TakesMany() // more events only make its calls larger
 	}))
 	running.Workers, running.Receivers = lane.Workers, len(receivers)
-	running.Hints = problem.PoolerHints(now, lane)
 	for _, process := range now.Processes {
 		if slices.Contains(process.Lanes, name) {
 			running.NoWindow = running.NoWindow || now.Reports[process.ID].NoWindow

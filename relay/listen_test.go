@@ -38,11 +38,11 @@ func TestRelayBehindAPooler(t *testing.T) {
 		pollOnly, otherFires, wins, loses bool
 		poll                              time.Duration
 
-		isPrompt, claimsWhenIdle, isUnwoken bool
+		isPrompt, claimsWhenIdle bool
 	}{
 		"its own process fires":     {isPrompt: true},
 		"PollOnly":                  {pollOnly: true},
-		"another process fires":     {otherFires: true, isUnwoken: true},
+		"another process fires":     {otherFires: true},
 		"a declared poll":           {otherFires: true, poll: time.Hour},
 		"the publisher":             {otherFires: true, wins: true, isPrompt: true, claimsWhenIdle: true},
 		"a publisher with PollOnly": {otherFires: true, wins: true, pollOnly: true},
@@ -93,9 +93,6 @@ func TestRelayBehindAPooler(t *testing.T) {
 			time.Sleep(75 * time.Millisecond)
 			if isPrompt := queue.depth() == 1; isPrompt != c.isPrompt {
 				t.Errorf("enqueued within 75 ms of the commit: %t", isPrompt)
-			}
-			if got := r.process().Queue.Unwoken; got != c.isUnwoken {
-				t.Errorf("reported as unwoken: %t", got)
 			}
 		})
 	}

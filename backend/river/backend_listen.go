@@ -38,7 +38,6 @@ func (s *shared) listenOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.unwoken.Store(!notified)
 	if !notified {
 		s.backend.log.InfoContext(ctx, "polling for river's jobs, because a pooler drops notifications",
 			"interval", pollInterval)

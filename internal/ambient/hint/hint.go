@@ -26,12 +26,11 @@ type Hints struct {
 // Roles are the jobs of a process that need rights.
 type Roles struct{ Relay, Worker bool }
 
-// Reporter is described in package heartbeat, at ReportForeign, ReportFallback, ReportDown and ReportUnwoken.
+// Reporter is described in package heartbeat, at ReportForeign, ReportFallback and ReportDown.
 type Reporter interface {
 	Foreign(held time.Duration)
 	Fallback(reason error)
 	Down(reason error)
-	Unwoken(unwoken bool)
 }
 
 type key struct{}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/tracing"
@@ -67,7 +66,6 @@ func planFollowing(ctx context.Context, reg *waybill.Registry, then any, name st
 	if _, err := (port.Keys{}).Add(plan); err != nil {
 		return following{}, err
 	}
-	heartbeat.Fired(ctx, reg, plan)
 	event := plan.Event
 	if len(event.Payload) > maxPayload {
 		return following{}, fmt.Errorf("the payload of %s has %d bytes: the limit for a completion event is %d",

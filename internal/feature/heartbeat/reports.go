@@ -20,7 +20,6 @@ type Reports struct {
 	foreignRelays recent // of other stores
 	short         recent // receivers that have waited for a connection
 	fallback      string
-	unwoken       bool
 	down          map[string]string // reasons by lane
 	hanging       []hangingRun
 	keyless       map[string]int // see store.QueueState
@@ -116,13 +115,6 @@ func ReportDown(ctx context.Context, reason error) {
 	}
 }
 
-// ReportUnwoken records whether a Consume has to poll, because a pooler drops its queue's notifications.
-func ReportUnwoken(ctx context.Context, unwoken bool) {
-	if reporter := hint.From(ctx).Reporter; reporter != nil {
-		reporter.Unwoken(unwoken)
-	}
-}
-
 type laneReporter struct {
 	*Reports
 	lane string
@@ -155,19 +147,13 @@ func (r laneReporter) Down(reason error) {
 	}
 }
 
-func (r laneReporter) Unwoken(unwoken bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.unwoken = unwoken
-}
-
 // State returns Process.Queue of the worker. It is nil without a current report.
 func (r *Reports) State() *store.QueueState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state := store.QueueState{
 		Foreign: r.foreign.names(), Undeclared: r.undeclared.names(), Fallback: r.fallback, Keyless: maps.Clone(r.keyless),
-		ShortOfConnections: r.short.names(), ForeignRelays: r.foreignRelays.names(), Unwoken: r.unwoken,
+		ShortOfConnections: r.short.names(), ForeignRelays: r.foreignRelays.names(),
 	}
 	if len(r.hanging) > 0 {
 		state.Hanging = map[string]int{}
@@ -180,7 +166,7 @@ func (r *Reports) State() *store.QueueState {
 		state.Down = reason
 	}
 	names := len(state.Foreign) + len(state.Undeclared) + len(state.ForeignRelays) + len(state.ShortOfConnections)
-	if names+len(state.Keyless)+len(state.Hanging) == 0 && state.Fallback == "" && state.Down == "" && !state.Unwoken {
+	if names+len(state.Keyless)+len(state.Hanging) == 0 && state.Fallback == "" && state.Down == "" {
 		return nil
 	}
 	return &state

@@ -21,8 +21,7 @@ const (
 
 // Hints returns the suggestions that don't affect whether the state is OK.
 func (v Verdict) Hints(s *read.State) []string {
-	return slices.Concat(v.backoffHints(s), v.laneHints(s), v.connectionHints(s), expiryHints(s), inboxHints(s),
-		PoolerHints(&s.Backlog, s.Lanes...))
+	return slices.Concat(v.backoffHints(s), v.laneHints(s), v.connectionHints(s), expiryHints(s), inboxHints(s))
 }
 
 // longBackoff is the shortest wait that is worth an operator's command.
