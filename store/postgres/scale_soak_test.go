@@ -226,3 +226,29 @@ func getUncached(s *Store, path string) error {
 }
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+
+// deferAll gives each delivery of a receiver a deferred run that ended 10 minutes ago.
+func deferAll(t testing.TB, pool *pgxpool.Pool, receiver string, kind store.Deferral) {
+	t.Helper()
+	run(t, pool, `
+WITH deferred AS (
+    UPDATE waybill.delivery
+       SET last_error = $2::text, deferred_as = $2::text, available_at = now() + interval '40 minutes',
+           taken_at = now() - interval '10 minutes', deferred_at = now() - interval '10 minutes',
+           snoozed_until = CASE WHEN $2::text = 'snoozed' THEN now() + interval '40 minutes' END
+     WHERE receiver = $1::text RETURNING *)
+INSERT INTO waybill.history (delivery_id, event_id, receiver, target, target_digest, outcome, attempts, starts, max_attempts,
+       due_at, claimed_by, claimed_at, enqueued_at, taken_at, ended_at, answer, error, deferred_as)
+SELECT id, event_id, receiver, target, target_digest, 'deferred', attempts, starts, max_attempts,
+       due_at, 'worker', taken_at, taken_at, taken_at, deferred_at, '', last_error, deferred_as
+  FROM deferred`, receiver, string(kind))
+}
+
+// rowsRead returns how many rows and index entries of deliveries and attempts the pool's one session has read.
+func rowsRead(t testing.TB, pool *pgxpool.Pool) int {
+	t.Helper()
+	flushCounters(t, pool)
+	const tables = ` WHERE schemaname = 'waybill' AND relname IN ('delivery', 'history')`
+	return count(t, pool, `SELECT ((SELECT sum(seq_tup_read) FROM pg_stat_user_tables`+tables+`)
+	                             + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes`+tables+`))::bigint`)
+}

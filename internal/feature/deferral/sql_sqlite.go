@@ -13,7 +13,6 @@ var sqlite = dialect{
 	byID:        `waybill_delivery NOT INDEXED`,
 	history:     `waybill_history`,
 	inRows:      ` IN (SELECT value FROM json_each(@rows))`,
-	now:         `@now`,
 	integer:     `INTEGER`,
 	nextAttempt: stored.MicrosNextAttempt,
 	wake: sqldb.Plain(`

@@ -24,21 +24,19 @@ type Summary struct {
 // Exist reports whether any delivery has been snoozed or is unavailable.
 func (s Summary) Exist() bool { return s.Snoozed+s.Unavailable > 0 }
 
-func (s *Summary) columns() []any {
-	return []any{
-		&s.Snoozed, &s.Unavailable, &s.Parked, &s.Running, scan.Shown(&s.UnavailableSince),
-		&s.Others, &s.OthersLater, scan.Shown(&s.OthersUntil),
-	}
-}
-
 const countDeferred = "count the deferred deliveries"
 
 // Summarize returns an empty Summary unless a sample has such a delivery, so that other large backlogs aren't counted.
+// Otherwise it counts them all, because a sample would miss a few failing ones among many that are snoozed, and an alarm
+// depends on those.
 func (t Table) Summarize(ctx context.Context, receiver string, now time.Time) (Summary, error) {
 	if marked, err := t.sampleIsMarked(ctx, receiver); !marked {
 		return Summary{}, err
 	}
-	read := func(r scan.Row, s *Summary) error { return r.Scan(s.columns()...) }
+	read := func(r scan.Row, s *Summary) error {
+		return r.Scan(&s.Snoozed, &s.Unavailable, &s.Parked, &s.Running, scan.Shown(&s.UnavailableSince),
+			&s.Others, &s.OthersLater, scan.Shown(&s.OthersUntil))
+	}
 	return sqldb.FindOne(ctx, t.db.Searching(), countDeferred, read, t.sql().summary, named.Args{"receiver": receiver, "at": now})
 }
 

@@ -94,25 +94,13 @@ func (s sum) plus(other sum) sum {
 	}
 }
 
-// Counter may count the pending deliveries of a receiver with many retries, if its caller has to read them anyway. It
-// returns nil to decline. The count needs no LastError.
-type Counter func(ctx context.Context, receiver string) (*store.Count, error)
-
 // Estimate counts a small backlog, and estimates a large one. It always counts the deliveries of the exact receivers.
-func (t Table) Estimate(ctx context.Context, now time.Time, exact []string, counter Counter) (e Estimate, err error) {
+func (t Table) Estimate(ctx context.Context, now time.Time, exact []string) (e Estimate, err error) {
 	parts, err := t.probeIfLarge(ctx, now)
 	if err != nil {
 		return Estimate{}, err
 	}
-	known := map[string]store.Count{}
-	for _, receiver := range withManyRetries(parts) {
-		if count, err := counter(ctx, receiver); err != nil {
-			return Estimate{}, err
-		} else if count != nil {
-			known[receiver] = *count
-		}
-	}
-	large, isFaster := largeParts(parts, exact, known)
+	large, isFaster := largeParts(parts, exact)
 	if !isFaster {
 		counts, err := t.store.Counts(ctx)
 		return Estimate{Counts: counts}, err
@@ -122,7 +110,7 @@ func (t Table) Estimate(ctx context.Context, now time.Time, exact []string, coun
 			e.Estimated = append(e.Estimated, p.receiver)
 		}
 	}
-	e.Counts, err = t.countBeside(ctx, large, known, now)
+	e.Counts, err = t.countBeside(ctx, large, now)
 	return e, err
 }
 
@@ -170,35 +158,15 @@ func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
 	return p, nil
 }
 
-// withManyRetries returns the receivers in which a large part is retrying, and at least a fifth of all pending rows.
-func withManyRetries(parts map[part]sum) (receivers []string) {
-	all, retrying := map[string]sum{}, map[string]sum{}
-	for p, found := range parts {
-		all[p.receiver] = all[p.receiver].plus(found)
-		if p.retrying {
-			retrying[p.receiver] = retrying[p.receiver].plus(found)
-		}
-	}
-	for receiver, found := range retrying {
-		if found.hits >= enoughHits && 5*found.rows >= all[receiver].rows {
-			receivers = append(receivers, receiver)
-		}
-	}
-	return receivers
-}
-
 // largeParts returns the parts to estimate. If more than a fifth of the rows remain to be counted, one pass over the
 // table is faster than counting those by an index.
-func largeParts(parts map[part]sum, exact []string, known map[string]store.Count) (large map[part]sum, isFaster bool) {
+func largeParts(parts map[part]sum, exact []string) (large map[part]sum, isFaster bool) {
 	large = map[part]sum{}
 	var skipped, counted int64
 	for p, found := range parts {
-		switch _, isKnown := known[p.receiver]; {
-		case isKnown:
-			skipped += found.rows
-		case p.retrying || p.span == heldSpan || found.hits < enoughHits || slices.Contains(exact, p.receiver):
+		if p.retrying || p.span == heldSpan || found.hits < enoughHits || slices.Contains(exact, p.receiver) {
 			counted += found.rows
-		default:
+		} else {
 			skipped += found.rows
 			large[p] = found
 		}
@@ -260,10 +228,8 @@ func (t Table) Receivers(ctx context.Context) (names []string, err error) {
 	return names, nil
 }
 
-// countBeside counts all deliveries except those of the large parts, and the pending ones of the known receivers.
-func (t Table) countBeside(
-	ctx context.Context, large map[part]sum, known map[string]store.Count, now time.Time,
-) ([]store.Count, error) {
+// countBeside counts all deliveries except those of the large parts.
+func (t Table) countBeside(ctx context.Context, large map[part]sum, now time.Time) ([]store.Count, error) {
 	db, sql := t.db.Searching().Planned(), t.sql().estimate
 	pending, err := sqldb.Find(ctx, db, "find the receivers with deliveries", readName, sql.receivers)
 	if err != nil {
@@ -272,9 +238,6 @@ func (t Table) countBeside(
 	found := map[part]sum{}
 	var statements []sqldb.Statement
 	for _, one := range pending {
-		if _, isKnown := known[one.Receiver]; isKnown {
-			continue
-		}
 		for span := range spans {
 			for _, p := range []part{{one.Receiver, false, span}, {one.Receiver, true, span}} {
 				statements = append(statements, sql.readPart(found, p, large[p], now))
@@ -286,11 +249,7 @@ func (t Table) countBeside(
 		return nil, fmt.Errorf("count deliveries: %w", err)
 	}
 	for i, one := range pending {
-		count, isKnown := known[one.Receiver]
-		if !isKnown {
-			count = pendingCount(one.Receiver, found)
-		}
-		pending[i].Count = count
+		pending[i].Count = pendingCount(one.Receiver, found)
 	}
 	return t.withErrors(ctx, append(pending, others...))
 }

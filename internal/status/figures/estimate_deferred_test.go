@@ -28,7 +28,7 @@ func (b *backlog) addDeferred(c class, kind store.Deferral) {
 		kind, snoozedUntil, b.db.Time(time.Now().Add(-20*time.Minute)), before))
 }
 
-// A large backlog of deferred deliveries is read in another way than a small one. The few others among them must count.
+// A large backlog of deferred deliveries is probed first, unlike a small one. The few others among them must count.
 func TestALargeDeferredBacklogHasAnExactStatus(t *testing.T) {
 	for _, kind := range stores.Kinds() {
 		for _, c := range []struct {

@@ -37,7 +37,7 @@ func TestMySQLEstimatesABacklogWithoutReadingAllOfIt(t *testing.T) {
 	}
 
 	before = b.rowsRead(tx)
-	estimate, err := figures.TableOf(st).Estimate(t.Context(), time.Now(), nil, nil)
+	estimate, err := figures.TableOf(st).Estimate(t.Context(), time.Now(), nil)
 	b.must(estimate, err)
 	if read := b.rowsRead(tx) - before; len(estimate.Estimated) != receivers || read >= deliveries {
 		t.Errorf("estimated %v by reading %d rows, in a backlog of %d", estimate.Estimated, read, deliveries)

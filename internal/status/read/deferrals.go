@@ -5,11 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/deferral"
-	"github.com/waybill-go/waybill/internal/flow"
-	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -37,45 +34,13 @@ func (r *Receiver) FailedInBackoff() int64 {
 	return r.inBackoff
 }
 
-// surveyor counts a large backlog of deferred deliveries, and keeps what readDeferrals would otherwise read it again for.
-func (b *Backlog) surveyor(st store.Store, flows map[string]*flow.State) figures.Counter {
-	b.surveys = map[string]*deferral.Survey{}
-	return func(ctx context.Context, key string) (*store.Count, error) {
-		table := deferral.TableOf(st)
-		survey, err := table.Survey(ctx, key, flows[key] != nil && flows[key].Rules.Ordered, b.At)
-		if survey == nil {
-			return nil, err
-		}
-		b.surveys[key] = survey
-		p := survey.Pending
-		return &store.Count{
-			Receiver: key, Status: waybill.Pending, Rows: p.Rows, Later: p.Later, Oldest: p.Oldest, OwedSince: p.OwedSince,
-			Retrying: p.Retrying, RetryingDue: p.RetryingDue, RetriesUntil: p.RetriesUntil,
-		}, nil
-	}
-}
-
-func (s *State) summary(ctx context.Context, table deferral.Table, r *Receiver) (deferral.Summary, error) {
-	if survey := s.surveys[r.Key]; survey != nil {
-		return survey.Summary, nil
-	}
-	return table.Summarize(ctx, r.Key, s.At)
-}
-
-func (s *State) ages(ctx context.Context, table deferral.Table, r *Receiver) (deferral.Ages, error) {
-	if survey := s.surveys[r.Key]; survey != nil {
-		return survey.Ages, nil
-	}
-	return table.Ages(ctx, r.Key, r.IsOrdered())
-}
-
 func (s *State) readDeferrals(ctx context.Context, st store.Store, r *Receiver) (err error) {
 	r.BackoffUntil = r.RetriesUntil
 	table := deferral.TableOf(st)
 	if r.Retrying == 0 && (r.Queued+r.Running == 0 || !s.IsOlder(r.Oldest, RestartTime)) {
 		return nil
 	}
-	if r.Deferrals, err = s.summary(ctx, table, r); err != nil || !r.Deferrals.Exist() {
+	if r.Deferrals, err = table.Summarize(ctx, r.Key, s.At); err != nil || !r.Deferrals.Exist() {
 		return err
 	}
 	r.BackoffUntil = r.Deferrals.OthersUntil
@@ -134,7 +99,7 @@ func (s *State) afterLastSuccess(r *Receiver) time.Time {
 // excuseSnoozes counts ages from the end of the last snooze. So a snooze is never late, but a delivery that nobody runs
 // afterwards still is.
 func (s *State) excuseSnoozes(ctx context.Context, table deferral.Table, r *Receiver) error {
-	ages, err := s.ages(ctx, table, r)
+	ages, err := table.Ages(ctx, r.Key, r.IsOrdered())
 	raise := func(since *time.Time, to time.Time) {
 		if to.After(s.At) {
 			*since = time.Time{}
