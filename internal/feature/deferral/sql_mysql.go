@@ -16,7 +16,6 @@ var mysql = dialect{
 	byID:        `waybill_delivery FORCE INDEX (PRIMARY)`,
 	history:     `waybill_history`,
 	inRows:      ` IN (@rows)`,
-	integer:     `SIGNED`,
 	nextAttempt: stored.MicrosNextAttempt,
 	wake: sqldb.Selection{
 		Table: "waybill_delivery", Unindexed: mysqlUnindexed,

@@ -13,7 +13,6 @@ var postgres = dialect{
 	byID:        `waybill.delivery`,
 	history:     `waybill.history`,
 	inRows:      ` = ANY(@rows::bigint[])`,
-	integer:     `bigint`,
 	nextAttempt: stored.PostgresNextAttempt,
 	// With status = 'pending', old statistics could make the planner read the whole index of due rows.
 	wake: sqldb.Plain(`

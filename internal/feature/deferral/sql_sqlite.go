@@ -13,7 +13,6 @@ var sqlite = dialect{
 	byID:        `waybill_delivery NOT INDEXED`,
 	history:     `waybill_history`,
 	inRows:      ` IN (SELECT value FROM json_each(@rows))`,
-	integer:     `INTEGER`,
 	nextAttempt: stored.MicrosNextAttempt,
 	wake: sqldb.Plain(`
 UPDATE waybill_delivery NOT INDEXED SET available_at = @now

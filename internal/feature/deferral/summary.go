@@ -65,21 +65,18 @@ func (t Table) Ages(ctx context.Context, receiver string, ordered bool) (Ages, e
 	return sqldb.FindOne(ctx, t.db.Searching(), "find the oldest delivery", read, text, named.Args{"receiver": receiver})
 }
 
-// RecentAttempts is how far Recent looks back in the history. Tests lower it.
-var RecentAttempts int64 = 100_000
+// recentAttempts is how far Recent looks back in the history.
+const recentAttempts int64 = 100_000
 
-// Recent is what the newest RecentAttempts say about a receiver's outage.
+// Recent is what the newest attempts say about a receiver's outage.
 type Recent struct {
 	DownSince time.Time // the first unavailable run after the last success, or zero
 	Delivery  int64     // of the last unavailable run, or 0
 }
 
 // Recent reads the history, because deliveries that keep expiring or being replaced are younger than their outage.
-//
-// succeeded is a time after the last success that the tallies know. If all these attempts are newer, it only searches
-// the newest tenth for a success that no worker has tallied yet.
-func (t Table) Recent(ctx context.Context, receiver string, succeeded time.Time) (Recent, error) {
+func (t Table) Recent(ctx context.Context, receiver string) (Recent, error) {
 	read := func(r scan.Row, into *Recent) error { return r.Scan(scan.Shown(&into.DownSince), &into.Delivery) }
 	return sqldb.FindOne(ctx, t.db.Searching(), "find the start of an outage", read, t.sql().recent,
-		named.Args{"receiver": receiver, "succeeded": succeeded, "attempts": RecentAttempts, "fewer": RecentAttempts / 10})
+		named.Args{"receiver": receiver, "attempts": recentAttempts})
 }

@@ -13,9 +13,6 @@ import (
 )
 
 func TestAnOutageBeginsAfterTheLastSuccess(t *testing.T) {
-	usual := deferral.RecentAttempts
-	deferral.RecentAttempts = 30
-	t.Cleanup(func() { deferral.RecentAttempts = usual })
 	stores.Each(t, func(t *testing.T, db *stores.Database) {
 		ctx, reg := t.Context(), waybill.NewRegistry("shop")
 		must := func(_ any, err error) {
@@ -37,19 +34,18 @@ func TestAnOutageBeginsAfterTheLastSuccess(t *testing.T) {
 			}
 			return time.Now()
 		}
-		want := func(what string, tallied, downSince time.Time) {
+		want := func(what string, downSince time.Time) {
 			t.Helper()
-			recent, err := deferral.TableOf(st).Recent(ctx, "crm", tallied)
+			recent, err := deferral.TableOf(st).Recent(ctx, "crm")
 			if err != nil || recent.DownSince.Sub(downSince).Abs() > time.Second {
 				t.Errorf("%s: down since %s (%v), want %s", what, recent.DownSince, err, downSince)
 			}
 		}
 		unavailable := store.Ack{Status: waybill.Pending, Error: "down", Wait: time.Hour, Deferred: true, DeferredAs: store.Unavailable}
-		never := time.Unix(0, 0)
 
-		want("without a success", never, end(5, unavailable))
-		succeeded := end(1, store.Ack{Status: waybill.Succeeded})
-		want("after a success that isn't tallied yet", never, time.Time{})
-		want("many attempts after a tallied success", succeeded.Add(time.Minute), end(6, unavailable))
+		want("without a success", end(5, unavailable))
+		end(1, store.Ack{Status: waybill.Succeeded})
+		want("after a success", time.Time{})
+		want("failures after a success", end(6, unavailable))
 	})
 }

@@ -58,7 +58,7 @@ func (s *State) readDeferrals(ctx context.Context, st store.Store, r *Receiver) 
 }
 
 func (s *State) readOutage(ctx context.Context, st store.Store, r *Receiver) error {
-	recent, err := deferral.TableOf(st).Recent(ctx, r.Key, s.afterLastSuccess(r))
+	recent, err := deferral.TableOf(st).Recent(ctx, r.Key)
 	if err != nil {
 		return err
 	}
@@ -80,20 +80,6 @@ func (s *State) readOutage(ctx context.Context, st store.Store, r *Receiver) err
 		r.Outage = Outage{since, recent.DownSince, last.Error, last.EndedAt.Sub(last.TakenAt)}
 	}
 	return nil
-}
-
-// afterLastSuccess returns the end of the last minute in which the tallies have a success.
-func (s *State) afterLastSuccess(r *Receiver) time.Time {
-	if s.HasTalliesAhead { // r doesn't have those
-		return s.At
-	}
-	end := time.Unix(0, 0)
-	for _, tally := range r.Tallies {
-		if tally.Succeeded > 0 {
-			end = clock.Latest(end, tally.Minute.Add(time.Minute))
-		}
-	}
-	return end
 }
 
 // excuseSnoozes counts ages from the end of the last snooze. So a snooze is never late, but a delivery that nobody runs
