@@ -75,7 +75,7 @@ func Wake(
 ) (int, error) {
 	db := st.Tables().Searching()
 	texts := feature.SQL(db)
-	if texts == nil || len(receivers) == 0 {
+	if len(receivers) == 0 {
 		return 0, nil
 	}
 	var ids, woken []int64

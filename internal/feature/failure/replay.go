@@ -25,7 +25,7 @@ type reported struct {
 // reportedTo returns the failure events among some events that a receiver asks for, by their ids.
 func reportedTo(ctx context.Context, in store.Store, receiver *waybill.Receiver, events []int64) (map[int64]reported, error) {
 	texts := feature.SQL(in.Tables())
-	if texts == nil || len(events) == 0 {
+	if len(events) == 0 {
 		return nil, nil
 	}
 	type row struct {
