@@ -6,7 +6,6 @@ package hint
 
 import (
 	"context"
-	"time"
 )
 
 // Hints are further arguments of a call. The zero value of each field asks for the plain behaviour.
@@ -15,8 +14,8 @@ type Hints struct {
 	// See package ready.
 	Roles *Roles
 
-	// Reporter gets what only the Consume of a queue can see.
-	Reporter Reporter
+	// Reporter gets what only the Consume of a queue can see. It belongs to package heartbeat.
+	Reporter any
 
 	// Stopping is closed when the worker of a receiver begins to stop. The receiver's context does not
 	// show that, because it lasts until the end of the drain.
@@ -25,13 +24,6 @@ type Hints struct {
 
 // Roles are the jobs of a process that need rights.
 type Roles struct{ Relay, Worker bool }
-
-// Reporter is described in package heartbeat, at ReportForeign, ReportFallback and ReportDown.
-type Reporter interface {
-	Foreign(held time.Duration)
-	Fallback(reason error)
-	Down(reason error)
-}
 
 type key struct{}
 

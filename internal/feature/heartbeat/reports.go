@@ -88,63 +88,53 @@ func (r *Reports) Hanging(receiver string, delivery int64) (done func()) {
 	}
 }
 
+// reporter is the hint.Hints.Reporter of a lane's Consume.
+type reporter struct {
+	*Reports
+	lane string
+}
+
 // Watch returns the context for the Consume of a lane.
 func (r *Reports) Watch(ctx context.Context, lane string) context.Context {
-	return hint.With(ctx, func(h *hint.Hints) { h.Reporter = laneReporter{r, lane} })
+	return hint.With(ctx, func(h *hint.Hints) { h.Reporter = reporter{r, lane} })
+}
+
+// report calls change with the lock, unless a program has called Consume without a worker.
+func report(ctx context.Context, change func(reporter)) {
+	if r, found := hint.From(ctx).Reporter.(reporter); found {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		change(r)
+	}
 }
 
 // ReportForeign records that a Consume holds a foreign message for a time. The report lasts a minute longer.
 // It is for queues like RabbitMQ, in which status cannot read a message without a delivery.
 func ReportForeign(ctx context.Context, held time.Duration) {
-	if reporter := hint.From(ctx).Reporter; reporter != nil {
-		reporter.Foreign(held)
-	}
+	report(ctx, func(r reporter) { r.foreign.add(r.lane, held) })
 }
 
 // ReportFallback records why a Consume cannot reach the first of its two queues. Nil ends the report.
 func ReportFallback(ctx context.Context, reason error) {
-	if reporter := hint.From(ctx).Reporter; reporter != nil {
-		reporter.Fallback(reason)
-	}
+	report(ctx, func(r reporter) {
+		r.fallback = ""
+		if reason != nil {
+			r.fallback = stored.CleanText(reason.Error())
+		}
+	})
 }
 
 // ReportDown records why a Consume keeps failing. Nil ends the report.
 func ReportDown(ctx context.Context, reason error) {
-	if reporter := hint.From(ctx).Reporter; reporter != nil {
-		reporter.Down(reason)
-	}
-}
-
-type laneReporter struct {
-	*Reports
-	lane string
-}
-
-func (r laneReporter) Foreign(held time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.foreign.add(r.lane, held)
-}
-
-func (r laneReporter) Fallback(reason error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.fallback = ""
-	if reason != nil {
-		r.fallback = stored.CleanText(reason.Error())
-	}
-}
-
-func (r laneReporter) Down(reason error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.down == nil {
-		r.down = map[string]string{}
-	}
-	delete(r.down, r.lane)
-	if reason != nil {
-		r.down[r.lane] = stored.CleanText(reason.Error())
-	}
+	report(ctx, func(r reporter) {
+		if r.down == nil {
+			r.down = map[string]string{}
+		}
+		delete(r.down, r.lane)
+		if reason != nil {
+			r.down[r.lane] = stored.CleanText(reason.Error())
+		}
+	})
 }
 
 // State returns Process.Queue of the worker. It is nil without a current report.
