@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/background"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/store"
@@ -72,7 +73,7 @@ func TestRelayBehindAPooler(t *testing.T) {
 			}
 			r, err := New(config)
 			must(err)
-			defer startAll(t.Context(), func(ctx context.Context) { _ = r.Run(ctx) })()
+			defer background.Start(t.Context(), func(ctx context.Context) { _ = r.Run(ctx) })()
 			time.Sleep(time.Second)
 			own.claims.Store(0)
 			time.Sleep(1200 * time.Millisecond)

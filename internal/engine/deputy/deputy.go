@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/background"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
@@ -62,9 +63,7 @@ func Relieve(st store.Store, lane string) (stop func()) {
 
 // Start follows the relays of the worker's lanes until ctx ends or stop is called.
 func (d *Deputy) Start(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() {
+	return background.Start(ctx, func(ctx context.Context) {
 		known, changed := owners.Of(d.Store.Tables()), clock.NewSignal()
 		defer known.Watch(changed)()
 		defer d.serve(ctx, nil)
@@ -74,10 +73,6 @@ func (d *Deputy) Start(ctx context.Context) (stop func()) {
 			}
 		}
 	})
-	return func() {
-		cancel()
-		running.Wait()
-	}
 }
 
 // look starts or stops the work, and reports whether all lanes have a relay with the code.

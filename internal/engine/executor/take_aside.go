@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/background"
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/engine/testhook"
 	"github.com/waybill-go/waybill/internal/feature/aside"
@@ -67,9 +68,7 @@ func (e *Executor) startWaking(ctx context.Context) (stop func()) {
 	if testhook.Of(e.store) != nil { // only the test may use the store, or let time pass
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	var waking sync.WaitGroup
-	waking.Go(func() {
+	return background.Start(ctx, func(ctx context.Context) {
 		// The second round is for the workers that hadn't noticed this one yet, and have stopped since.
 		for rounds := 0; rounds < 2; {
 			if e.wake(ctx, slices.Collect(maps.Keys(e.asides.accepts)), e.accepts) {
@@ -79,16 +78,11 @@ func (e *Executor) startWaking(ctx context.Context) (stop func()) {
 				return
 			}
 		}
-	})
-	waking.Go(func() {
+	}, func(ctx context.Context) {
 		for clock.Sleep(ctx, unableDelay) {
 			e.wakeForOthers(ctx)
 		}
 	})
-	return func() {
-		cancel()
-		waking.Wait()
-	}
 }
 
 func (e *Executor) accepts(receiver string, event *waybill.Event) bool {

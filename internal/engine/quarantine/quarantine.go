@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/background"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/storage/owner"
@@ -69,13 +70,7 @@ func Join(st store.Store, worker string, log *slog.Logger) (g *Guard, leave func
 // Start has to be called before Admit. In the background, it ends the holds that other builds have left in the lanes.
 func (g *Guard) Start(ctx context.Context, row heartbeat.Row, lanes []string) (stop func()) {
 	g.row = row
-	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() { g.endOldHolds(ctx, lanes) })
-	return func() {
-		cancel()
-		running.Wait()
-	}
+	return background.Start(ctx, func(ctx context.Context) { g.endOldHolds(ctx, lanes) })
 }
 
 // Report returns the guard's part of the heartbeat.
