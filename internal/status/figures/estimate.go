@@ -1,6 +1,7 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -51,7 +52,6 @@ type Estimate struct {
 type probes struct {
 	ids        []int64
 	from, step int64
-	mayBeSmall bool // the backlog, so the probes have to show its size
 }
 
 // part has those pending rows of a receiver in a range of available_at that are retrying, or those that are not.
@@ -96,7 +96,11 @@ func (s sum) plus(other sum) sum {
 
 // Estimate counts a small backlog, and estimates a large one. It always counts the deliveries of the exact receivers.
 func (t Table) Estimate(ctx context.Context, now time.Time, exact []string) (e Estimate, err error) {
-	parts, err := t.probeIfLarge(ctx, now)
+	chosen, err := t.chooseProbes(ctx)
+	if err != nil {
+		return Estimate{}, err
+	}
+	parts, err := t.probe(ctx, chosen, now)
 	if err != nil {
 		return Estimate{}, err
 	}
@@ -114,35 +118,15 @@ func (t Table) Estimate(ctx context.Context, now time.Time, exact []string) (e E
 	return e, err
 }
 
-// probeIfLarge returns no parts for a small backlog.
-func (t Table) probeIfLarge(ctx context.Context, now time.Time) (map[part]sum, error) {
-	chosen, err := t.chooseProbes(ctx)
-	if len(chosen.ids) == 0 {
-		return nil, err
-	}
-	parts, err := t.probe(ctx, chosen, now)
-	var rows int64
-	for _, found := range parts {
-		rows += found.rows
-	}
-	if chosen.mayBeSmall && rows <= CountedUpTo {
-		return nil, err
-	}
-	return parts, err
-}
-
-// chooseProbes returns none for a small backlog. If many deliveries are retrying, it doesn't read on to make sure that
-// the backlog is large, because those will be counted in any case.
+// chooseProbes returns none for a small backlog.
 func (t Table) chooseProbes(ctx context.Context) (p probes, err error) {
 	const what = "look for a large backlog"
 	db, sql := t.db.Searching(), t.sql().estimate
-	var last int64
-	read := func(r scan.Row, sign *string) error { return r.Scan(&last, sign) }
-	sign, err := sqldb.FindOne(ctx, db, what, read, sql.size, named.Args{"retrying": CountedUpTo / 25, "skipped": CountedUpTo})
-	if sign == "" {
+	found, err := sqldb.Find(ctx, db, what, scan.One[int64], sql.lastID, named.Args{"skipped": CountedUpTo})
+	last := cmp.Or(found...)
+	if last == 0 {
 		return p, err
 	}
-	p.mayBeSmall = sign == manyRetrying
 	p.ids, err = sqldb.Find(ctx, db, what, scan.One[int64], sql.firstIDs, named.Args{"limit": OldestRows})
 	if len(p.ids) == 0 {
 		return p, err

@@ -4,9 +4,7 @@ import "github.com/waybill-go/waybill/internal/base/stored"
 
 // estimateStatements are the texts of an estimate for one database.
 type estimateStatements struct {
-	// size returns the last id and a sign. It stops reading at the first sign that it finds: more than @retrying
-	// deliveries that are retrying, or more than @skipped that are owed.
-	size     string
+	lastID   string // returns no row unless more than @skipped deliveries are owed
 	firstIDs string
 
 	// These return the columns of a sum. probe returns the part first. A part's statement begins at its
@@ -31,9 +29,6 @@ type dialect struct {
 	// whole backlog for each step of a recursion.
 	skipsGroups bool
 }
-
-// The signs of a large backlog.
-const manyRetrying, manyOwed = "retrying", "owed"
 
 const (
 	whereRetrying = ` WHERE status = 'pending' AND last_error <> ''`
@@ -60,11 +55,7 @@ SELECT 0, count(*), count(CASE WHEN next_attempt > ` + d.now + ` THEN 1 END), ` 
          ORDER BY available_at LIMIT @limit) AS part`
 	}
 	return estimateStatements{
-		size: `
-SELECT COALESCE((SELECT max(id) FROM ` + d.delivery + `), 0),
-       CASE WHEN (SELECT 1 FROM ` + d.retrying + ` LIMIT 1 OFFSET @retrying) = 1 THEN '` + manyRetrying + `'
-            WHEN (SELECT 1 FROM ` + d.delivery + ` ORDER BY id LIMIT 1 OFFSET @skipped) = 1 THEN '` + manyOwed + `'
-            ELSE '' END`,
+		lastID:   `SELECT (SELECT max(id) FROM ` + d.delivery + `) FROM ` + d.delivery + ` ORDER BY id LIMIT 1 OFFSET @skipped`,
 		firstIDs: `SELECT id FROM ` + d.delivery + ` ORDER BY id LIMIT @limit`,
 
 		// A condition on the status would let a planner with old statistics read the index of all pending rows.
