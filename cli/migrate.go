@@ -26,28 +26,25 @@ docs/operate/upgrade.md.
 
 If you use your own migration tool, --print writes the SQL instead of running it. Step N
 upgrades the tables to format N. The SQL is for PostgreSQL, unless --store names another
-kind of database. To migrate a PostgreSQL database while your programs are running, print
-one step at a time and add --busy.`,
+kind of database.`,
 		Example: `  bridge migrate --store postgres://app:secret@localhost:5432/app
   bridge migrate --store postgres://app:secret@localhost:5432/app --backend river:
   bridge migrate --store mysql://app:secret@localhost:3306/app
   bridge migrate --status
   bridge migrate --print >waybill.sql
   bridge migrate --print --store mysql: >waybill.sql
-  bridge migrate --print --from 2 >upgrade.sql
-  bridge migrate --print --step 8 --busy >step8.sql`,
+  bridge migrate --print --from 11 >upgrade.sql`,
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{globalsInHelp: storeFlags + queueFlags + logFlags},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case printOnly && status:
 				return usagef("--print and --status exclude each other")
-			case steps.busy && a.store != "" && !wire.IsPostgres(a.store):
-				return usagef("--busy is only for PostgreSQL, so leave it out for this store")
 			case printOnly:
+				a.unused(cmd, "no step from the previous release's format needs it", "busy")
 				return a.printSteps(cmd, steps)
-			case cmd.Flags().Changed("from") || cmd.Flags().Changed("step") || steps.busy:
-				return usagef("--from, --step and --busy need --print")
+			case cmd.Flags().Changed("from") || cmd.Flags().Changed("step"):
+				return usagef("--from and --step need --print")
 			}
 			options, err := a.storeOptions(0)
 			if err != nil {
@@ -68,7 +65,8 @@ one step at a time and add --busy.`,
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the SQL without connecting")
 	cmd.Flags().IntVar(&steps.from, "from", 0, "print only the steps needed to upgrade from this `format`")
 	cmd.Flags().StringVar(&steps.only, "step", "", "print only this `step`: a number, or river")
-	cmd.Flags().BoolVar(&steps.busy, "busy", false, "with --step, add SQL that gets the locks on a busy PostgreSQL database")
+	cmd.Flags().Bool("busy", false, "has no effect")
+	_ = cmd.Flags().MarkHidden("busy") // it only fails for an unknown flag
 	return cmd
 }
 
@@ -132,7 +130,6 @@ func printFormat(cmd *cobra.Command, options wire.StoreOptions) error {
 type stepFlags struct {
 	from int
 	only string
-	busy bool
 }
 
 const riverStep = "river"
@@ -172,24 +169,7 @@ func (a *app) storeSQL(flags stepFlags) (string, error) {
 				flags.only, riverStep, schema.Oldest, newest)
 		}
 	}
-	if err != nil || !flags.busy {
-		return schema.Script(steps), err
-	}
-	locks, err := a.lockSQL(steps)
-	return locks + schema.Script(steps), err
-}
-
-// lockSQL refuses several steps, because in one transaction the first would block Fire while the next one waits.
-func (a *app) lockSQL(steps []schema.Step) (string, error) {
-	switch {
-	case len(steps) == 0:
-		return "", nil
-	case len(steps) > 1:
-		return "", usagef("--busy prints one step at a time, because each needs its own transaction. Start by adding --step %d",
-			steps[0].Format)
-	}
-	namespace, err := schema.InPostgres(a.namespace)
-	return namespace.Lock(steps[0].Format), err
+	return schema.Script(steps), err
 }
 
 func (a *app) queueSQL(flags stepFlags) (string, error) {

@@ -42,19 +42,12 @@ func TestMigratePrintsSteps(t *testing.T) {
 		}
 		for args, want := range map[string]string{
 			"--print --from 13": "from 1 to 12", "--print --step 1": "from 2 to 12", "--step 3": "need --print", "--print --status": "exclude",
-			"--busy": "need --print", "--print --busy --from 5": "--step 6", "--print --busy --store mysql:": "only for PostgreSQL",
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}
-		for args, needsLocks := range map[string]bool{
-			"--step 3": true, "--step 6": true, "--step 8": true, "--step 9": true, "--step 11": true,
-			"--step 7": false, "--step 10": false, "--step 12": false, "--from 12": false, "--step river": false,
-		} {
-			command := strings.Fields("migrate --print --namespace shop " + args)
-			added, keepsStep := strings.CutSuffix(b.succeeds(append(command, "--busy")...).out, b.succeeds(command...).out)
-			if !keepsStep || strings.Contains(added, `LOCK TABLE "shop".`) != needsLocks {
-				t.Errorf("%s: --busy adds %q", args, added)
-			}
+		command := strings.Fields("migrate --print --step 12")
+		if withBusy := b.succeeds(append(command, "--busy")...).out; withBusy != b.succeeds(command...).out {
+			t.Errorf("--busy changes the SQL: %s", withBusy)
 		}
 	})
 }

@@ -127,25 +127,6 @@ func TestMigrationTools(t *testing.T) {
 	}
 }
 
-func TestMigrationToolsRunTheLocksForABusyDatabase(t *testing.T) {
-	for name, tool := range tools {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			db, options := emptyDatabase(t)
-			var scripts []string
-			for _, step := range must(wire.Steps(options, 0)) {
-				scripts = append(scripts, steps.Postgres(options.Namespace).Lock(step.Format)+step.SQL)
-			}
-			scripts[len(scripts)-1] += "CREATE TABLE afterwards AS SELECT current_setting('lock_timeout') AS wait;\n"
-			if err := tool.run(db, scripts...); err != nil {
-				t.Fatal(err)
-			}
-			expectCurrent(t, options)
-			expectTrue(t, db, "wait = '0' FROM afterwards")
-		})
-	}
-}
-
 func TestMigrationToolsRefuseToHideATable(t *testing.T) {
 	for name, tool := range tools {
 		t.Run(name, func(t *testing.T) {
