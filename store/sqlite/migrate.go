@@ -35,7 +35,7 @@ func (d *database) migrate(ctx context.Context) error {
 		return err
 	}
 	for _, step := range namespace.Steps(before.Format) {
-		text, err := namespace.Repeatable(step, schema.QueryOf(ctx, tx))
+		text, err := schema.Repeatable(step, schema.QueryOf(ctx, tx))
 		if err == nil {
 			_, err = tx.ExecContext(ctx, text)
 		}

@@ -34,7 +34,7 @@ func (s *State) findClashes(wanted []creation, existing map[string]object, versi
 	s.installed = own[versionTable]
 	for _, c := range wanted {
 		o, exists := existing[c.name]
-		if exists && !own[c.name] && (o.table != c.table || !own[c.table]) {
+		if exists && c.kind != "trigger" && !own[c.name] && (o.table != c.table || !own[c.table]) {
 			s.clashes = append(s.clashes, clash{c, o.kind})
 		}
 	}

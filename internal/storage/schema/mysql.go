@@ -64,9 +64,6 @@ func (m MySQL) Inspect(query Query) (State, error) {
 	if err := m.checkTables(query, m.tablesOf(state.Format)); err != nil {
 		return state, err
 	}
-	if err := m.checkColumns(&state, query); err != nil {
-		return state, err
-	}
 	state.Repairs, err = m.sequenceRepairs(query, m.tablesOf(state.Format))
 	return state, err
 }

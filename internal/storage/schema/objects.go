@@ -8,7 +8,7 @@ import (
 
 // object is something with a name, either in a migration or in a database.
 type object struct {
-	kind    string // table, view, index or sequence
+	kind    string // table, view, index, sequence or trigger
 	name    string
 	columns []string // of a table
 	table   string   // of an index or a sequence
@@ -24,7 +24,7 @@ type creation struct {
 
 var (
 	sqlComment = regexp.MustCompile(`--.*`)
-	created    = regexp.MustCompile(`CREATE (?:UNIQUE )?(TABLE|VIEW|INDEX|SEQUENCE) (IF NOT EXISTS )?(waybill\.)?(\w+)` +
+	created    = regexp.MustCompile(`CREATE (?:UNIQUE )?(TABLE|VIEW|INDEX|SEQUENCE|TRIGGER) (IF NOT EXISTS )?(waybill\.)?(\w+)` +
 		`(?:\s+ON (?:waybill\.)?(\w+))?\s*([^;]*)`)
 	columnName = regexp.MustCompile("^\\s*[`\"]?([a-z]\\w*)") // constraints begin with a keyword in upper case
 )
@@ -90,4 +90,12 @@ func firstColumns(all []creation, table string) []string {
 		return all[i].columns
 	}
 	return nil
+}
+
+// additionsOf returns the objects of some kinds that the steps after the first one add. It leaves out a table without a
+// list of columns, because that is a step's temporary copy.
+func additionsOf(all []creation, kinds ...string) []creation {
+	return slices.DeleteFunc(slices.Clone(all), func(c creation) bool {
+		return c.format == Oldest || !slices.Contains(kinds, c.kind) || (c.kind == "table" && c.columns == nil)
+	})
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 )
 
 // SQLite is a valid namespace in SQLite.
@@ -30,30 +29,21 @@ const sqliteRequired = `waybill_event waybill_delivery waybill_history waybill_t
 	waybill_delivery_due waybill_delivery_retrying waybill_delivery_claimed
 	waybill_delivery_unique_key_1 waybill_delivery_unique_key_2`
 
-var sqliteAdditions = sync.OnceValue(func() []addition { return additionsOf(steps("sqlite", Oldest, unchanged)) })
-
-// objects returns the names of all tables, indexes and triggers, and the columns of the tables that steps extend.
-func (s SQLite) objects(query Query) ([]string, error) {
-	return query(s.named(`
-SELECT name FROM sqlite_schema
- UNION ALL
-SELECT column1 || '.' || name FROM (VALUES ` + extendedTables(sqliteAdditions()) + `), pragma_table_info(column1)`))
-}
-
 var addColumn = regexp.MustCompile(`(?m)^ALTER TABLE (\w+) ADD COLUMN (\w+) .*;$`)
 
 // Repeatable returns the SQL of a step without the columns that exist, because SQLite has no ADD COLUMN IF NOT EXISTS.
-func (s SQLite) Repeatable(step Step, query Query) (string, error) {
-	if !strings.Contains(step.SQL, "ADD COLUMN") {
-		return step.SQL, nil
-	}
-	found, err := s.objects(query)
-	return addColumn.ReplaceAllStringFunc(step.SQL, func(statement string) string {
-		if slices.Contains(found, addColumn.ReplaceAllString(statement, "${1}.${2}")) {
-			return ""
+func Repeatable(step Step, query Query) (string, error) {
+	text := step.SQL
+	for _, added := range addColumn.FindAllStringSubmatch(text, -1) {
+		columns, err := query(`SELECT name FROM pragma_table_info('` + added[1] + `')`)
+		if err != nil {
+			return "", err
 		}
-		return statement
-	}), err
+		if slices.Contains(columns, added[2]) {
+			text = strings.Replace(text, added[0], "", 1)
+		}
+	}
+	return text, nil
 }
 
 // Inspect returns an error if no migration can make the tables usable.
@@ -62,7 +52,7 @@ func (s SQLite) Inspect(query Query) (State, error) {
 	if err := s.readClashes(query, &state); err != nil {
 		return state, err
 	}
-	found, err := s.objects(query)
+	found, err := query(`SELECT name FROM sqlite_schema`)
 	if err != nil {
 		return state, err
 	}
@@ -84,7 +74,7 @@ func (s SQLite) Inspect(query Query) (State, error) {
 	if err := requireAll(required, found); err != nil {
 		return state, err
 	}
-	state.lowerFormat(sqliteAdditions(), s.named, found)
+	state.lowerFormat(inNamespace(additionsOf(sqliteCreations(), "table", "index", "trigger"), s.named), found)
 	if err := state.checkAdopted(); err != nil {
 		return state, err
 	}
