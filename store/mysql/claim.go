@@ -9,7 +9,6 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
@@ -81,23 +80,17 @@ SELECT id FROM waybill_delivery FORCE INDEX (by_due) WHERE ` + condition + ` AND
 }
 
 func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
-	find := lockAhead
-	if len(request.Receivers) <= ahead.FewReceivers {
-		find = lockOldest
-	}
-	return c.claim(request, claimKind{isDue, searchDue}, find)
+	return c.claim(request, claimKind{isDue, searchDue})
 }
 
 func (c claimer) Expired(request store.ClaimRequest) ([]store.Claimed, error) {
-	return c.claim(request, amongClaimed(isExpired), lockAhead)
+	return c.claim(request, amongClaimed(isExpired))
 }
 
-func (c claimer) claim(
-	request store.ClaimRequest, kind claimKind, find func(*step, store.ClaimRequest, claimKind) ([]row, error),
-) ([]store.Claimed, error) {
+func (c claimer) claim(request store.ClaimRequest, kind claimKind) ([]store.Claimed, error) {
 	what := "claim up to " + words.Count(request.Limit, "row", "rows")
 	return inStep(c.ctx, c.database, what, func(s *step) ([]store.Claimed, error) {
-		locked, err := find(s, request, kind)
+		locked, err := lockOldest(s, request, kind)
 		if err != nil || len(locked) == 0 {
 			return nil, err
 		}
@@ -141,22 +134,6 @@ func lockOldest(s *step, request store.ClaimRequest, kind claimKind) (locked []r
 			tried[id] = true
 		}
 	}
-}
-
-// lockAhead lets many claims share a search that reads many rows: see package ahead.
-func lockAhead(s *step, request store.ClaimRequest, kind claimKind) (locked []row, err error) {
-	keepList, err := s.db.lists.Claim(request, ahead.Rows{
-		Search: func(n int) ([]int64, error) { return kind.search(s, request, n) },
-		Claim: func(ids []int64, n int) ([]int64, error) {
-			more, err := lockFirst(s, request, kind, ids, n)
-			locked = append(locked, more...)
-			return column(more, idOfRow), err
-		},
-	})
-	if err == nil && s.db.bound == nil { // if the commit fails, these rows wait for the next search
-		keepList()
-	}
-	return locked, err
 }
 
 // lockFirst locks the first n candidates that still match and are free, and returns them in their order.

@@ -46,7 +46,7 @@ func (c claimer) Lost(request store.ClaimRequest) ([]store.Claimed, error) {
 		if request.Silent > 0 {
 			lost, err = lockLastSent(s, request)
 		} else {
-			lost, err = lockAhead(s, request, amongClaimed(isOvertaken))
+			lost, err = lockOldest(s, request, amongClaimed(isOvertaken))
 		}
 		if err != nil || len(lost) == 0 {
 			return nil, err

@@ -9,15 +9,14 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/store/internal/ahead"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
 // The plain claim is one UPDATE … WHERE id IN (SELECT … LIMIT @limit) RETURNING *. Here it is a read, and then an update
 // for each row: step has the reason. The write lock keeps the rows as they were read. The read depends on the case:
 //
-//	up to 16 receivers         dueSQL
-//	more, and expired rows     claim_ahead.go
+//	due rows                   dueSQL
+//	expired rows               expiredSQL
 //	order, limits or targets   claim_turns.go
 //	lost messages              lost.go
 
@@ -26,6 +25,14 @@ import (
 const dueSQL = `
 SELECT id, claimed_at, receiver, starts - attempts, due_at FROM waybill_delivery INDEXED BY waybill_delivery_due
  WHERE status = 'pending' AND available_at <= @now AND receiver IN (SELECT value FROM json_each(@receivers))
+ ORDER BY available_at, id LIMIT +@limit`
+
+// expiredSQL has @max_wait and @passed of store.ClaimRequest.
+const expiredSQL = `
+SELECT id, claimed_at, receiver, starts - attempts, due_at FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+ WHERE status = 'claimed' AND lease_expires_at <= @now
+   AND (@max_wait = 0 OR taken_at IS NOT NULL OR enqueued_at < @passed OR enqueued_at < @now - @max_wait)
+   AND receiver IN (SELECT value FROM json_each(@receivers))
  ORDER BY available_at, id LIMIT +@limit`
 
 const claimSQL = `
@@ -46,24 +53,19 @@ type claimer struct {
 
 // Plain claims the oldest due rows.
 func (c claimer) Plain(request store.ClaimRequest) ([]store.Claimed, error) {
-	return c.claimFound(request, func(s *step) (due []store.Claimed, err error) {
-		if len(request.Receivers) > ahead.FewReceivers {
-			return s.dueOfManyReceivers(request)
-		}
-		args := named.Args{"now": s.now, "receivers": jsonArray(request.Receivers), "limit": request.Limit}
-		err = readRows(s, &due, scanClaimed, dueSQL, args)
-		return due, err
-	})
+	return c.claimFound(request, dueSQL, nil)
 }
 
-// claimFound claims the rows that read returns.
-func (c claimer) claimFound(
-	request store.ClaimRequest, read func(*step) ([]store.Claimed, error),
-) ([]store.Claimed, error) {
+func (c claimer) Expired(request store.ClaimRequest) ([]store.Claimed, error) {
+	return c.claimFound(request, expiredSQL, named.Args{"max_wait": request.MaxWait.Microseconds(), "passed": micros(request.Passed)})
+}
+
+// claimFound claims the rows that a query returns. It supplies @now, @receivers and @limit.
+func (c claimer) claimFound(request store.ClaimRequest, text string, more named.Args) ([]store.Claimed, error) {
 	what := "claim up to " + words.Count(request.Limit, "row", "rows")
-	return write(c.ctx, c.database, what, func(s *step) ([]store.Claimed, error) {
-		found, err := read(s)
-		if err != nil {
+	return write(c.ctx, c.database, what, func(s *step) (found []store.Claimed, err error) {
+		args := named.Args{"now": s.now, "receivers": jsonArray(request.Receivers), "limit": request.Limit}
+		if err := readRows(s, &found, scanClaimed, text, args, more); err != nil {
 			return nil, err
 		}
 		for i := range found {

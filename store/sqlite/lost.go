@@ -16,20 +16,14 @@ import (
 //     max(enqueued_at, lease_expires_at - @lease).
 //   - The row keeps its claim, so that the first message still matches. A claim that is older than the lease is replaced.
 //   - They ignore times in the future, which exist after the clock was set back.
-//   - Many claims share one search, as for expired rows: see claim_ahead.go.
 
-const searchOvertakenSQL = `
-SELECT id FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+const overtakenSQL = `
+SELECT id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > @now - @lease AS keeps_claim
+  FROM waybill_delivery INDEXED BY waybill_delivery_claimed
  WHERE status = 'claimed' AND taken_at IS NULL
    AND max(enqueued_at, lease_expires_at - @lease) < @passed AND @passed <= @now
    AND receiver IN (SELECT value FROM json_each(@receivers))
  ORDER BY available_at, id LIMIT +@limit`
-
-const listedOvertakenSQL = `
-SELECT id, claimed_by, claimed_at, receiver, starts - attempts, enqueued_at > @now - @lease AS keeps_claim
-  FROM waybill_delivery
- WHERE id = @id AND status = 'claimed' AND taken_at IS NULL
-   AND max(enqueued_at, lease_expires_at - @lease) < @passed AND @passed <= @now`
 
 // lastSentSQL is for a silent queue, in which no later message can show the loss. It selects the rows that were sent
 // last, if no message was sent for @silent.
@@ -79,19 +73,12 @@ func (c claimer) Lost(request store.ClaimRequest) ([]store.Claimed, error) {
 	})
 }
 
-func (s *step) findLost(request store.ClaimRequest) ([]lostRow, error) {
-	lease := request.Lease.Microseconds()
+func (s *step) findLost(request store.ClaimRequest) (lost []lostRow, err error) {
+	args := named.Args{"now": s.now, "lease": request.Lease.Microseconds(), "receivers": jsonArray(request.Receivers), "limit": request.Limit}
 	if request.Silent > 0 {
-		return collect(s.ctx, s, scanLost, s.db.sql(lastSentSQL), named.Args{
-			"now": s.now, "lease": lease, "silent": request.Silent.Microseconds(),
-			"receivers": jsonArray(request.Receivers), "limit": request.Limit,
-		})
+		err = readRows(s, &lost, scanLost, lastSentSQL, args, named.Args{"silent": request.Silent.Microseconds()})
+	} else {
+		err = readRows(s, &lost, scanLost, overtakenSQL, args, named.Args{"passed": request.Passed.UnixMicro()})
 	}
-	return readAhead(s, request, listedRead[lostRow]{
-		searchSQL: searchOvertakenSQL,
-		listedSQL: listedOvertakenSQL,
-		args:      named.Args{"now": s.now, "lease": lease, "passed": request.Passed.UnixMicro()},
-		read:      scanLost,
-		receiver:  func(row lostRow) string { return row.Receiver },
-	})
+	return lost, err
 }
