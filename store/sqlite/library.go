@@ -28,18 +28,9 @@ func libraryOf(ctx context.Context, from queries) (library, error) {
 var errOtherLibrary = errors.New("the transaction is of another SQLite library, such as mattn/go-sqlite3: " +
 	"begin it on Store.DB instead, which you can also give to GORM (docs/sqlite.md)")
 
-// libraryProbe is an argument that every connection refuses, and those of this package with errOwnLibrary. Their compile
-// options then need not be read, which would take 3 % of a delivery's CPU time (BenchmarkCPU).
-type libraryProbe struct{}
-
-var errOwnLibrary = errors.New("the connection is of this package")
-
 // check returns an error if the transaction is of another library. The nil library accepts all.
 func (l library) check(tx *sql.Tx) error {
 	if l == nil {
-		return nil
-	}
-	if _, err := tx.Exec(`SELECT 1`, libraryProbe{}); errors.Is(err, errOwnLibrary) {
 		return nil
 	}
 	other, err := libraryOf(context.Background(), tx) // an interrupt could end the caller's transaction
