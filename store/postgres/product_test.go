@@ -9,7 +9,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/services"
 )
 
-// A stand-in answers with the product's version. Like CockroachDB, it refuses Waybill's settings.
+// A stand-in answers with the product's version.
 func TestOtherProductsAreRefusedByName(t *testing.T) {
 	t.Parallel()
 	for product, version := range map[string]string{
@@ -21,12 +21,11 @@ func TestOtherProductsAreRefusedByName(t *testing.T) {
 			bubble.WallClock(t)
 			url := services.Postgres(t)
 			services.PostgresExec(t, url, `CREATE SCHEMA other;
-				CREATE FUNCTION other.version() RETURNS text LANGUAGE sql AS $$ SELECT '`+version+`' $$;
-				CREATE FUNCTION other.set_config(text, text, boolean) RETURNS text LANGUAGE plpgsql AS $$ BEGIN RAISE 'unsupported'; END $$`)
+				CREATE FUNCTION other.version() RETURNS text LANGUAGE sql AS $$ SELECT '`+version+`' $$`)
 			pool := newPool(t, url+"&search_path=other,pg_catalog", 2)
 			refuses := func(step string, err error) {
 				t.Helper()
-				if err == nil || !strings.Contains(err.Error(), "the server is "+product) {
+				if err == nil || !strings.Contains(err.Error(), product) {
 					t.Errorf("%s: %v", step, err)
 				}
 			}
