@@ -105,19 +105,6 @@ func (o *operations) adaptToPooler(ctx context.Context) error {
 	return nil
 }
 
-// closePool waits at most a second, because closing waits for a server that does not answer.
-func closePool(pool *pgxpool.Pool) {
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		pool.Close()
-	}()
-	select {
-	case <-closed:
-	case <-time.After(time.Second):
-	}
-}
-
 // FollowPrimary configures your pool to move to the new primary after a failover. Call it just before
 // pgxpool.NewWithConfig. If the URL has several hosts, the pool uses the one that accepts writes, and drops its
 // connections to an unresponsive server as soon as another one does. [NewFromURL] and the commands do this for you.

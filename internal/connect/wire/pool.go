@@ -27,7 +27,6 @@ import (
 const (
 	minConns       = 4 // for a few parallel calls
 	connectTimeout = primary.ConnectTimeout
-	closeTimeout   = time.Second
 )
 
 // openPool connects once to find errors early, and then opens a pool with at least conns
@@ -130,24 +129,18 @@ func behindPooler(ctx context.Context, config *pgx.ConnConfig) (bool, error) {
 // explain returns an error with the reason and a remedy.
 func explain(rawURL string, config *pgx.ConnConfig, err error) error {
 	var refused *pgconn.PgError
-	var dns *net.DNSError
 	var notTLS tls.RecordHeaderError
-	var certificate *tls.CertificateVerificationError
 	var reason, remedy string
 	switch {
 	case strings.Contains(err.Error(), "read only connection"): // pgx has no type for it
 		reason, remedy = "no host accepts writes", "promote one of the servers, or add the primary to the URL; "+
 			"if you only want to read, add target_session_attrs=any"
 	case errors.As(err, &refused):
-		reason, remedy = refused.Message, remedyFor(refused, config)
-	case errors.As(err, &dns):
-		reason, remedy = "there is no host "+dns.Name, "correct the host in the URL"
+		reason, remedy = refused.Message, remedyFor(refused)
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):
 		reason, remedy = "connection refused", "start PostgreSQL, or correct the host and port in the URL"
 	case strings.Contains(err.Error(), "server refused TLS connection"), errors.As(err, &notTLS):
 		reason, remedy = "the server does not support TLS", "add ?sslmode=disable to the URL if you trust the network"
-	case errors.As(err, &certificate):
-		reason, remedy = certificate.Error(), "correct the certificate, or sslmode and sslrootcert in the URL"
 	case errors.Is(err, context.DeadlineExceeded), pgconn.Timeout(err):
 		reason, remedy = "no answer", "check that it runs and that no firewall blocks it; if it is a pooler, its pool may be full, so try the database directly"
 	default:
@@ -156,36 +149,15 @@ func explain(rawURL string, config *pgx.ConnConfig, err error) error {
 	return fmt.Errorf("connect to PostgreSQL at %s: %s: %s", place(config), hide(rawURL, reason), remedy)
 }
 
-// ofOtherClients has the replacements for options of Prisma, JDBC and others.
-var ofOtherClients = map[string]string{
-	"schema":           " (--namespace names the schema of Waybill's tables)",
-	"currentSchema":    " (--namespace names the schema of Waybill's tables)",
-	"pgbouncer":        " (a pooler is detected)",
-	"connection_limit": ", or write pool_max_conns",
-	"pool":             ", or write pool_max_conns",
-	"ssl":              ", and write sslmode=require or sslmode=disable",
-}
-
 // remedyFor returns the remedy for an error of the server.
-func remedyFor(refused *pgconn.PgError, config *pgx.ConnConfig) string {
+func remedyFor(refused *pgconn.PgError) string {
 	switch refused.Code {
-	case "42704", "42602", "55P02": // an unknown setting, or one that a session cannot change
-		for name := range config.RuntimeParams {
-			if strings.Contains(refused.Message, `"`+name+`"`) {
-				return fmt.Sprintf("remove the option %q from the URL%s", name, ofOtherClients[name])
-			}
-		}
-		return "remove this option from the URL, or from PGOPTIONS"
-	case "22023":
-		return "correct this option in the URL, or in PGOPTIONS"
+	case "42704", "42602", "55P02", "22023": // pgx sends each option that it doesn't know to the server, as a setting
+		return "remove or correct this option in the URL, or in PGOPTIONS"
 	case "28P01", "28000":
 		return "correct the user and password in the URL, or the server's pg_hba.conf"
 	case "3D000":
 		return "create the database with createdb, or correct its name in the URL"
-	case "53300":
-		return "raise max_connections, or run fewer processes"
-	case "57P03":
-		return "wait until the server has started"
 	case "08P01":
 		return "remove the setting from the URL and set it for the role, " +
 			"or add it to ignore_startup_parameters of the pooler"
@@ -204,18 +176,4 @@ func place(config *pgx.ConnConfig) string {
 		}
 	}
 	return strings.Join(slices.Compact(places), ", ")
-}
-
-// closePool waits at most closeTimeout, because a server that does not answer would delay
-// the end of the process.
-func closePool(pool *pgxpool.Pool) {
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		pool.Close()
-	}()
-	select {
-	case <-closed:
-	case <-time.After(closeTimeout):
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/test/loopback"
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -121,9 +122,9 @@ func TestCloseDoesNotHang(t *testing.T) {
 		t.Fatal(err)
 	}
 	started := time.Now()
-	closePool(pool) // a connection is still in use
+	extraconn.Close(pool) // a connection is still in use
 	if took := time.Since(started); took > 10*time.Second {
-		t.Errorf("closePool took %s, want about %s", took, closeTimeout)
+		t.Errorf("Close took %s, want about a second", took)
 	}
 	conn.Release()
 	pool.Close()

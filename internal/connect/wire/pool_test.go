@@ -34,5 +34,5 @@ func TestUnknownHostOfPostgres(t *testing.T) {
 		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
 	_, err = pgx.ConnectConfig(t.Context(), config)
-	checkError(t, explain(url, config, err), "there is no host no-such-host.invalid", "correct the host")
+	checkError(t, explain(url, config, err), "no-such-host.invalid: no such host", "correct the URL")
 }

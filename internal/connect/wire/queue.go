@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/backend/river"
 	"github.com/waybill-go/waybill/internal/connect/redisconn"
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 )
 
 // QueueOptions select a queue. Only URL is required.
@@ -66,10 +67,10 @@ func OpenQueue(ctx context.Context, o QueueOptions) (queue backend.TaskBackend, 
 		}
 		opened, err := river.Open(ctx, pool, options)
 		if err != nil {
-			closePool(pool)
+			extraconn.Close(pool)
 			return nil, nil, err
 		}
-		return opened, func() { _ = opened.Close(); closePool(pool) }, nil
+		return opened, func() { _ = opened.Close(); extraconn.Close(pool) }, nil
 	}
 	return nil, nil, unknownScheme(o.URL, o.Own+QueueExamples)
 }
@@ -84,7 +85,7 @@ func MigrateQueue(ctx context.Context, o QueueOptions) (changed bool, err error)
 	if err != nil {
 		return false, err
 	}
-	defer closePool(pool)
+	defer extraconn.Close(pool)
 	return river.Migrate(ctx, pool, options)
 }
 

@@ -74,8 +74,7 @@ func Migrate(ctx context.Context, o StoreOptions) (changed bool, err error) {
 	return db.migrate(ctx, o)
 }
 
-// Drop deletes everything in the namespace of a store on a server. In MySQL, that includes each namespace that begins
-// with this one and an underscore. So it is only for namespaces with a random name.
+// Drop deletes the tables of a store on a server. In PostgreSQL, it deletes everything else in their schema too.
 func Drop(ctx context.Context, o StoreOptions) error {
 	if _, o.URL = splitScheme(o.URL); IsMySQL(o.URL) {
 		return dropMySQL(ctx, o)

@@ -6,6 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/waybill-go/waybill/internal/storage/extraconn"
 	"github.com/waybill-go/waybill/internal/storage/schema"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/postgres"
@@ -29,10 +30,10 @@ func openPostgres(ctx context.Context, o StoreOptions) (store.Store, func(), err
 	}
 	opened, err := postgres.Open(ctx, pool, o.Registry, o.postgres())
 	if err != nil {
-		closePool(pool)
+		extraconn.Close(pool)
 		return nil, nil, err
 	}
-	return opened, func() { closePool(pool) }, nil
+	return opened, func() { extraconn.Close(pool) }, nil
 }
 
 func migratePostgres(ctx context.Context, o StoreOptions) (changed bool, err error) {
@@ -40,7 +41,7 @@ func migratePostgres(ctx context.Context, o StoreOptions) (changed bool, err err
 	if err != nil {
 		return false, err
 	}
-	defer closePool(pool)
+	defer extraconn.Close(pool)
 	return postgres.Migrate(ctx, pool, o.postgres())
 }
 
@@ -53,7 +54,7 @@ func inspectPostgres(ctx context.Context, o StoreOptions) (schema.State, error) 
 	if err != nil {
 		return schema.State{}, err
 	}
-	defer closePool(pool)
+	defer extraconn.Close(pool)
 	return namespace.Inspect(func(text string) ([]string, error) {
 		rows, _ := pool.Query(ctx, text) // rows also have its error
 		return pgx.CollectRows(rows, pgx.RowTo[string])
@@ -70,6 +71,6 @@ func dropPostgres(ctx context.Context, o StoreOptions) error {
 	if err != nil {
 		return err
 	}
-	defer closePool(pool)
+	defer extraconn.Close(pool)
 	return postgres.Drop(ctx, pool, o.postgres())
 }

@@ -57,9 +57,8 @@ func TestErrorNamesTheOption(t *testing.T) {
 	t.Parallel()
 	url := services.Postgres(t)
 	for option, want := range map[string]string{
-		"schema=public":          `remove the option "schema" from the URL (--namespace`,
-		"currentSchema=a":        `remove the option "currentSchema"`,
-		"supa=base-pooler.x":     `remove the option "supa"`,
+		"schema=public":          `"schema": remove or correct this option`,
+		"supa=base-pooler.x":     `"supa": remove or correct this option`,
 		"statement_timeout=soon": "correct this option",
 		"connect_timeout=500ms":  "option connect_timeout: write a multiple of 1s",
 	} {

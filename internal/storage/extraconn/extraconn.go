@@ -78,3 +78,17 @@ func ShrinkWhenIdle(config *pgxpool.Config, url string) {
 		config.HealthCheckPeriod = 15 * time.Second
 	}
 }
+
+// Close closes a pool that Waybill has created. It waits at most a second, because a server that doesn't answer would
+// otherwise delay the end of the process.
+func Close(pool *pgxpool.Pool) {
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		pool.Close()
+	}()
+	select {
+	case <-closed:
+	case <-time.After(time.Second):
+	}
+}
