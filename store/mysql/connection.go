@@ -51,8 +51,8 @@ func (c connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 		return nil, err
 	}
 	if c.use == forRuns {
-		c.pools.forRuns.add(+1)
-		leave = func() { c.pools.forRuns.add(-1) }
+		c.pools.forRuns.Add(+1)
+		leave = func() { c.pools.forRuns.Add(-1) }
 	}
 	opened.leave = sync.OnceFunc(leave)
 	return opened, nil
@@ -110,7 +110,6 @@ func (c *conn) dial(ctx context.Context) error {
 	opened, err := c.from.Connector.Connect(ctx)
 	if remedy, isLimit := limitRemedies[numberOf(err)]; isLimit {
 		p.refusals.NoteConnectionLimit(err.Error() + ": " + remedy)
-		p.forRuns.noteRefusal(c.from.use)
 	}
 	if err != nil {
 		return connectError(p.config, err, remedyFor(err))

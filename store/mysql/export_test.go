@@ -16,14 +16,6 @@ func (s *Store) OwnConnections(t *testing.T) (step, reserve int64) {
 	return step, reserve
 }
 
-// OpenUntilRefused takes connections for runs until the server refuses one, and then returns them.
-func (s *Store) OpenUntilRefused(t *testing.T) {
-	if conn, err := s.db.pools.runs.Conn(t.Context()); err == nil {
-		defer conn.Close()
-		s.OpenUntilRefused(t)
-	}
-}
-
 // LookUp calls try as a lookup that is safe to repeat.
 func (s *Store) LookUp(ctx context.Context, try func(context.Context) error) error {
 	return s.db.lookup(committed).step(ctx, func(s *step) error { return try(s.ctx) })

@@ -39,8 +39,8 @@ type pools struct {
 	open     chan struct{} // has an element for each open connection, except for the reserve and unlimited runs
 	forSteps chan int      // holds the limit of steps, and serves as its lock
 	waiting  chan struct{} // has an element for each FireNow that may wait for a key
-	forRuns  runConnections
-	resets   atomic.Int64 // see conn
+	forRuns  atomic.Int64  // the connections of runs; unlike the pool's own count, only those that the server has accepted
+	resets   atomic.Int64  // see conn
 	refusals ready.Refusals
 	quiet    quiet.Gate
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/storage/port"
@@ -32,47 +31,9 @@ const (
 
 	answerLasts   = time.Second
 	answerTimeout = 2 * time.Second
-	// guessLasts is for how long the store remembers a refused connection, or a server that doesn't answer.
+	// guessLasts is for how long the store remembers a server that doesn't answer.
 	guessLasts = 30 * time.Second
 )
-
-// runConnections counts the connections of pools.runs.
-type runConnections struct {
-	mu        sync.Mutex
-	open      int // unlike the pool's own count, only those that the server has accepted
-	refusedAt time.Time
-	ceiling   int // after that refusal
-}
-
-func (c *runConnections) add(n int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.open += n
-}
-
-// noteRefusal covers the limits that the server doesn't reveal, such as those of a proxy.
-func (c *runConnections) noteRefusal(of connUse) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if of == forRuns || c.open > assuredRuns {
-		c.refusedAt, c.ceiling = time.Now(), c.open/2
-	}
-}
-
-func (c *runConnections) forgetRefusal() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.refusedAt = time.Time{}
-}
-
-func (c *runConnections) state() (open, ceiling int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Since(c.refusedAt) >= guessLasts {
-		return c.open, math.MaxInt
-	}
-	return c.open, c.ceiling
-}
 
 // RoomForRuns leaves one connection of a MaxConns for FireNow and the relay's services.
 func (d *database) RoomForRuns() port.Room {
@@ -94,13 +55,13 @@ type extraRoom struct {
 }
 
 func (r *extraRoom) Measure(ctx context.Context) (runs int, isAll bool) {
-	open, ceiling := r.db.pools.forRuns.state()
+	open := int(r.db.pools.forRuns.Load())
 	if !time.Now().Before(r.askAfter) || (open != r.openThen && r.runs != math.MaxInt) {
 		r.ask(ctx, open)
 	}
-	runs = max(assuredRuns, min(r.runs, ceiling))
+	runs = max(assuredRuns, r.runs)
 	r.closeIdle(runs)
-	return runs, runs <= open || runs >= ceiling || r.runs <= r.openThen
+	return runs, runs <= open || r.runs <= r.openThen
 }
 
 func (r *extraRoom) ask(ctx context.Context, open int) {
@@ -111,9 +72,6 @@ func (r *extraRoom) ask(ctx context.Context, open int) {
 		r.runs, r.hasAnswered = math.MaxInt, true
 		for _, limit := range limits {
 			r.runs = min(r.runs, open+limit.change(open-assuredRuns))
-		}
-		if r.runs <= open { // the count explains a refusal, and will also show when the server has room again
-			r.db.pools.forRuns.forgetRefusal()
 		}
 	case isServerFull(err), r.hasAnswered && !sqldb.KindOf(err).OfRequest(): // the server is in trouble
 		r.runs = open

@@ -106,13 +106,6 @@ func (f *fleet) connect(n int) (closeAll func()) {
 	return closeAll
 }
 
-// refuseOne makes the server refuse a connection for a run.
-func (f *fleet) refuseOne() {
-	f.wire.set(func() { f.wire.isFull = true })
-	defer f.wire.set(func() { f.wire.isFull = false })
-	f.store.OpenUntilRefused(f.T)
-}
-
 func TestABurstLeavesTheApplicationRoom(t *testing.T) {
 	t.Parallel()
 	inShop(t, "mysql", func(s *shop) {
@@ -187,8 +180,6 @@ func TestEachLaneRunsOnACrowdedServer(t *testing.T) {
 		s.equal("the planner knows that more slots won't help", measured.AtLimit, true)
 		s.equal("the status mentions the wait", f.hintsAtConnections(), true)
 
-		f.refuseOne()
-		time.Sleep(2 * time.Second)
 		w.set(func() { w.replace = [2]string{} })
 		time.Sleep(4 * time.Second)
 		f.wantRunning("once the server has room", 9, 9)
@@ -210,13 +201,6 @@ func TestRunsDontDependOnAnAnswerFromAProxy(t *testing.T) {
 			f.fireReports(200)
 			time.Sleep(3 * time.Second)
 			f.wantRunning("at first", 20, 20)
-
-			// Only a refused connection reveals its limit.
-			f.refuseOne()
-			time.Sleep(reportTime + 2*time.Second)
-			f.wantRunning("after a refusal", 10, 10)
-			time.Sleep(2*reportTime + 3*time.Second)
-			f.wantRunning("later", 20, 20)
 		})
 	}
 }
