@@ -20,6 +20,7 @@ import (
 	lib "modernc.org/sqlite/lib"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/store"
@@ -112,7 +113,7 @@ func TestPreparedStatements(t *testing.T) {
 	bubble.Run(t, "their number is limited", func(t *testing.T) {
 		bundle := setup(t, newPath(t))
 		for i := range 2 * maxPrepared {
-			got, err := findOne(t.Context(), bundle.db, "read", scan.One[int], fmt.Sprint("SELECT ", i))
+			got, err := sqldb.FindOne(t.Context(), bundle.db, "read", scan.One[int], fmt.Sprint("SELECT ", i))
 			if err != nil || got != i {
 				t.Fatalf("got %d, want %d: %v", got, i, err)
 			}
@@ -147,7 +148,7 @@ func TestPreparedStatements(t *testing.T) {
 			must(t, err)
 		}
 		countColumns := func() int {
-			n, err := findOne(t.Context(), bundle.db, "read", func(r scan.Row, n *int) error {
+			n, err := sqldb.FindOne(t.Context(), bundle.db, "read", func(r scan.Row, n *int) error {
 				columns, err := r.(*sql.Rows).Columns()
 				*n = len(columns)
 				return err
@@ -200,7 +201,7 @@ func TestPreparedStatements(t *testing.T) {
 		deliver(t, bundle.db)
 		enough := errors.New("enough")
 		stop := func(scan.Row, *int) error { return enough }
-		if _, err := find(t.Context(), bundle.db, "read", stop, `SELECT id FROM waybill_history`); !errors.Is(err, enough) {
+		if _, err := sqldb.Find(t.Context(), bundle.db, "read", stop, `SELECT id FROM waybill_history`); !errors.Is(err, enough) {
 			t.Fatal(err)
 		}
 		var blocked bool
@@ -219,7 +220,7 @@ SELECT max(i) FROM n WHERE ?1 > 0 OR cancel_the_call(i) IS NULL`
 		defer cancel()
 		cancelTheCall = cancel
 		for _, end := range []int{3, 0, 5} { // 0 never ends
-			got, err := findOne(ctx, bundle.db, "read", scan.One[int], text, end)
+			got, err := sqldb.FindOne(ctx, bundle.db, "read", scan.One[int], text, end)
 			if got != end || (err != nil) != (end == 0) {
 				t.Errorf("got %d, want %d: %v", got, end, err)
 			}

@@ -255,19 +255,6 @@ func hasNow(arg any) bool {
 	return found
 }
 
-// find and findOne are those of package rows. Many functions have a variable with that name.
-func find[T any](
-	ctx context.Context, d *database, what string, read func(scan.Row, *T) error, text string, args ...any,
-) ([]T, error) {
-	return sqldb.Find(ctx, d, what, read, text, args...)
-}
-
-func findOne[T any](
-	ctx context.Context, d *database, what string, read func(scan.Row, *T) error, text string, args ...any,
-) (T, error) {
-	return sqldb.FindOne(ctx, d, what, read, text, args...)
-}
-
 // queries is a pool or a transaction.
 type queries interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
@@ -75,12 +76,12 @@ INSERT INTO waybill_tally (minute, receiver, owed) VALUES (?1, ?2, ?3)
 // it takes the write lock, because that can take long.
 func (d *database) Sample(ctx context.Context) error {
 	d = d.searching()
-	sampled, err := findOne(ctx, d, "look for a sample", scan.One[bool], sampledSQL, minuteOf(d.now()))
+	sampled, err := sqldb.FindOne(ctx, d, "look for a sample", scan.One[bool], sampledSQL, minuteOf(d.now()))
 	if err != nil || sampled {
 		return err
 	}
 	read := func(r scan.Row, into *store.Tally) error { return r.Scan(&into.Receiver, &into.Owed) }
-	counts, err := find(ctx, d, "count what is owed", read, owedOfEachSQL)
+	counts, err := sqldb.Find(ctx, d, "count what is owed", read, owedOfEachSQL)
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func SearchEvents(
 			where.AddValue(`(instr(payload, %s) > 0 OR instr(payload, `+where.Param(`\`)+`) > 0)`, search.Value)
 		}
 		text := selectSQL + ` WHERE ` + where.SQL() + ` ORDER BY id DESC LIMIT ` + strconv.Itoa(page)
-		candidates, err := FindEvents(ctx, db, text, where)
+		candidates, err := sqldb.Find(ctx, db, "search events", scan.Event, text, where.Args...)
 		if err != nil {
 			return nil, err
 		}
