@@ -53,7 +53,7 @@ func (d *Dialect) Number(text string, args ...Args) (string, []any, error) {
 		given += len(some)
 	}
 	if given != len(values) {
-		return "", nil, s.surplus(args)
+		return "", nil, fmt.Errorf("there are %d values for the parameters %v", given, s.names)
 	}
 	return s.text, values, nil
 }
@@ -104,21 +104,4 @@ func lookup(args []Args, name string) (value any, found bool) {
 		}
 	}
 	return nil, false
-}
-
-// surplus describes a value too many.
-func (s *statement) surplus(args []Args) error {
-	seen := map[string]bool{}
-	for _, some := range args {
-		for name := range some {
-			switch {
-			case !slices.Contains(s.names, name):
-				return fmt.Errorf("the statement has no parameter @%s", name)
-			case seen[name]:
-				return fmt.Errorf("the parameter @%s has two values", name)
-			}
-			seen[name] = true
-		}
-	}
-	return nil
 }

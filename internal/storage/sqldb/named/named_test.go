@@ -32,8 +32,8 @@ func TestNumberedParametersStay(t *testing.T) {
 func TestMistakesAreNamed(t *testing.T) {
 	for want, args := range map[string][]any{
 		"the parameter @b has no value":               {Args{"a": 1, "c": 2}},
-		"the statement has no parameter @c":           {Args{"a": 1, "b": 2, "c": 3}},
-		"the parameter @a has two values":             {Args{"a": 1, "b": 2}, Args{"a": 3}},
+		"there are 3 values for the parameters [a b]": {Args{"a": 1, "b": 2, "c": 3}},
+		"there are 4 values for the parameters [a b]": {Args{"a": 1, "b": 2}, Args{"a": 3, "b": 4}},
 		"some values have names and others have none": {Args{"a": 1, "b": 2}, 3},
 	} {
 		if _, _, err := SQLite.Bind(`SELECT @a, @b`, args); err == nil || err.Error() != want {
