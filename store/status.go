@@ -25,12 +25,10 @@ type Tally struct {
 	Withdrawn int64 `json:"withdrawn,omitempty"`
 }
 
-// Route is an event with the receivers that have a delivery of it.
-type Route struct {
-	EventID    int64
-	Event      string `dashboard:"show"`
+// NewestEvent is the last event with a name.
+type NewestEvent struct {
+	Name       string `dashboard:"show"`
 	RecordedAt time.Time
-	Receivers  []string `dashboard:"show"` // by key
 }
 
 // Database is the state of a database.

@@ -185,7 +185,7 @@ func TestCallsEndOnASilentServer(t *testing.T) {
 			"Retry": {store.Filter{}}, "Cancel": {store.Filter{}}, "Replay": {"mail", store.EventFilter{}},
 			"Matching": {store.CountRequest{}}, "Errors": {time.Now(), time.Time{}}, "FindEvents": {store.Search{Path: []string{"ID"}, Value: "1"}},
 			"AddTally": {[]store.Tally{{Receiver: "mail", Failed: 1}}}, "Tallies": {time.Now()}, "Prune": {store.PruneRequest{Keep: time.Hour}},
-			"TallyHour": {time.Now()}, "Routes": {time.Now(), 10},
+			"TallyHour": {time.Now()}, "NewestEvents": {10}, "NewestReceivers": {10},
 			"Check": nil, "Now": nil, "Processes": nil, "Pauses": nil, "Counts": nil, "Sample": nil, "Database": nil,
 			"AwaitReplays": {store.Filter{}}, "InterruptRuns": {store.Filter{}}, "CancelRetries": {store.Filter{}},
 			"Interrupted": {[]int64{1}}, "EndedSessions": {[]int64{1}}, "FindByOwnIDs": {port.OwnIDs{DedupeKey: "a"}, time.Time{}},

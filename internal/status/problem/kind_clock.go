@@ -37,8 +37,8 @@ var futureRows = read.NewFact(func(ctx context.Context, st store.Store, s *read.
 		return nil, nil
 	}
 	if !s.HasTalliesAhead {
-		newest, err := st.Routes(ctx, s.At.Add(read.GraceTime), read.PageSize)
-		if !slices.ContainsFunc(newest, func(route store.Route) bool { return s.IsAhead(route.RecordedAt) }) {
+		newest, err := st.NewestEvents(ctx, read.PageSize)
+		if !slices.ContainsFunc(newest, func(event store.NewestEvent) bool { return s.IsAhead(event.RecordedAt) }) {
 			return nil, err
 		}
 	}

@@ -64,9 +64,9 @@ func declaredEvents(registry *waybill.Registry) (names []string) {
 // EventNames returns the names and patterns that receivers declare or that new events have, sorted.
 func EventNames(ctx context.Context, st store.Store) ([]string, error) {
 	names := declaredEvents(st.Info().Registry)
-	routes, err := st.Routes(ctx, time.Time{}, newestEvents)
-	for _, route := range routes {
-		names = append(names, route.Event)
+	events, err := st.NewestEvents(ctx, newestEvents)
+	for _, event := range events {
+		names = append(names, event.Name)
 	}
 	return SortedSet(names), err
 }
@@ -99,15 +99,13 @@ func checkReceiver(ctx context.Context, st store.Store, now *Overview, receiver 
 	if slices.Contains(known, receiver) {
 		return nil
 	}
-	routes, err := st.Routes(ctx, time.Time{}, newestEvents)
+	receivers, err := st.NewestReceivers(ctx, 10*newestEvents) // an event can have many deliveries
 	if err != nil {
 		return err
 	}
-	for _, route := range routes {
-		for _, name := range route.Receivers {
-			key, _ := owedTo(name)
-			known = append(known, key)
-		}
+	for _, name := range receivers {
+		key, _ := owedTo(name)
+		known = append(known, key)
 	}
 	if slices.Contains(known, receiver) {
 		return nil
