@@ -41,7 +41,6 @@ kind of database.`,
 			case printOnly && status:
 				return usagef("--print and --status exclude each other")
 			case printOnly:
-				a.unused(cmd, "no step from the previous release's format needs it", "busy")
 				return a.printSteps(cmd, steps)
 			case cmd.Flags().Changed("from") || cmd.Flags().Changed("step"):
 				return usagef("--from and --step need --print")
@@ -65,8 +64,6 @@ kind of database.`,
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the SQL without connecting")
 	cmd.Flags().IntVar(&steps.from, "from", 0, "print only the steps needed to upgrade from this `format`")
 	cmd.Flags().StringVar(&steps.only, "step", "", "print only this `step`: a number, or river")
-	cmd.Flags().Bool("busy", false, "has no effect")
-	_ = cmd.Flags().MarkHidden("busy") // it only fails for an unknown flag
 	return cmd
 }
 

@@ -45,10 +45,6 @@ func TestMigratePrintsSteps(t *testing.T) {
 		} {
 			b.fails(2, []string{want}, strings.Fields("migrate "+args)...)
 		}
-		command := strings.Fields("migrate --print --step 12")
-		if withBusy := b.succeeds(append(command, "--busy")...).out; withBusy != b.succeeds(command...).out {
-			t.Errorf("--busy changes the SQL: %s", withBusy)
-		}
 	})
 }
 
