@@ -55,8 +55,6 @@ type Measurement struct {
 	AsynqQueue string
 	// NoWindow reports that a running relay of the lane has no window.
 	NoWindow bool
-	// Hints are those of the status that say what a connection pooler costs this lane.
-	Hints []string
 	// Workers is the number of the lane's workers, and Receivers the most that one of them runs in all its lanes.
 	Workers, Receivers int
 	// Limited is the receiver with most of the lane's work, if its Limit decides the speed. Its Due deliveries

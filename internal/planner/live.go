@@ -26,7 +26,6 @@ func questionOf(name string, m ops.Measurement, declared *waybill.Registry, sinc
 	}
 	live := &Lane{
 		Lane: name, Observed: sizing.Observe(m.Running), Limits: m.Limits, AtLimit: m.AtLimit, NoWindow: m.NoWindow,
-		Hint: strings.Join(m.Hints, ". "),
 	}
 	q := Question{Load: live.Load, Live: live, Running: m.Slots}
 	if week != nil && (!week.HasRecent || week.IsUnusable()) {

@@ -66,10 +66,6 @@ func TestAdviceForARunningLane(t *testing.T) {
 			change: func(m *ops.Measurement) { m.NoWindow, m.Lease = true, 5*time.Second }, verdict: Tight,
 			want: []string{"Messages have waited 4.5s"}, lacks: []string{"is expected to"},
 		},
-		"a pooler": {
-			lane: steady(100*ms, ms, 100*ms), change: func(m *ops.Measurement) { m.Hints = []string{"set a lease"} },
-			verdict: LongEnough, want: []string{"Hint: set a lease."},
-		},
 		"full slots": {
 			lane: steady(100*ms, time.Second, 1950*ms), verdict: LongEnough,
 			want: []string{"Use 22 slots", "Less than 10%", "mail: Use a Timeout"},

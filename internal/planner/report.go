@@ -91,7 +91,6 @@ type Lane struct {
 	Limits   string `json:"limits,omitempty"`    // a line for each receiver with deliveries that wait for order or limits
 	AtLimit  bool   `json:"at_limit,omitempty"`  // the lane has no other backlog, so more workers do not help
 	NoWindow bool   `json:"no_window,omitempty"` // a running relay has no window
-	Hint     string `json:"hint,omitempty"`      // what a connection pooler costs the lane, and what to set
 }
 
 // ErrIdle is returned if only a faster rate than the measured one could make a lease long enough.

@@ -51,9 +51,6 @@ func (r *Report) Paragraphs() [][]string {
 	for _, receiver := range r.Receivers {
 		all = append(all, receiver.lines())
 	}
-	if r.Live != nil && r.Live.Hint != "" {
-		all = append(all, []string{"Hint: " + r.Live.Hint + "."})
-	}
 	return all
 }
 
