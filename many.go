@@ -43,8 +43,7 @@ const (
 //     up the time.
 //   - If a middleware swallows the error of a call, Waybill repeats its events in smaller calls until each is alone. The
 //     events that you report with [Except] are still logged, and still reach the hooks and the trace.
-//   - You can change a receiver from [On] to OnMany while it has a backlog. The waiting deliveries then gather too,
-//     unless they have been queued before or the receiver is ordered.
+//   - You can change a receiver from [On] to OnMany while it has a backlog, which then runs with one event in each call.
 //
 // Waybill pauses between the smaller calls, so lower Backoff.Base below a second if your destination often fails at
 // random. While a destination is busy or down, the backlog stays in large calls, but now and then an event is tried
