@@ -180,8 +180,6 @@ func (r *Runner) report(e *entry, err error) {
 	delete(r.errors, e.Name)
 	if err != nil {
 		r.errors[e.Name] = stored.CleanText(secrets.HideURLs(err.Error()))
-	} else if e.ignored != "" {
-		r.errors[e.Name] = NoReceiver + " " + e.ignored
 	}
 }
 

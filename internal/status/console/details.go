@@ -10,7 +10,6 @@ import (
 	"github.com/waybill-go/waybill/internal/feature/batches"
 	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/prune"
-	"github.com/waybill-go/waybill/internal/feature/schedule"
 	"github.com/waybill-go/waybill/internal/status/actionlog"
 	"github.com/waybill-go/waybill/internal/status/figures"
 	"github.com/waybill-go/waybill/internal/status/read"
@@ -26,10 +25,7 @@ type (
 	RetentionChange = actionlog.RetentionChange
 )
 
-const (
-	PageSize   = read.PageSize
-	NoReceiver = schedule.NoReceiver // begins the error of a schedule that doesn't quote a payload
-)
+const PageSize = read.PageSize
 
 var (
 	Advise         = read.Advise

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/schedule"
@@ -72,9 +71,8 @@ func (o *Overview) keyedSchedule(row schedule.Row, keys schedule.KeySummary) Sch
 	if o.IsOlder(s.Next, RestartTime) {
 		s.Overdue = o.Age(s.Next)
 	}
-	s.NoEffect = strings.HasPrefix(s.Error, schedule.NoReceiver)
 	switch overdue := s.Overdue >= GraceTime; {
-	case s.Error != "" && !s.NoEffect && (s.Overdue > 0 || s.Next.IsZero()):
+	case s.Error != "" && (s.Overdue > 0 || s.Next.IsZero()):
 		s.Failure = phrase.Brief(s.Error)
 	case o.IsOlder(keys.FirstFailing.Next, RestartTime):
 		s.FailingKey = keys.FirstFailing.Key
