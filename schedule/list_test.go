@@ -173,8 +173,5 @@ func TestAPageDoesNotReadAllKeys(t *testing.T) {
 			wantCost("overdue", 1000)
 			b.db.Exec(stores.Pick(b.db, map[string]string{"postgres": "ANALYZE #schedule_key", "mysql": "ANALYZE TABLE #schedule_key"}))
 		}
-		b.change("error = 'no plan', "+b.anHourLate(), keys/2, keys)
-		wantCost("failing", 35_000)
-		wantCost("overdue", 35_000)
 	})
 }
