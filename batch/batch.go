@@ -80,9 +80,9 @@ func Only(names ...string) Receivers { return Receivers{new(append([]string{}, n
 // called again after the batch has ended.
 //
 // To end the batch, a relay has to declare all the ordered receivers of the completion event, except for subscribers.
-// You can replace such a receiver with another ordered one while the batch is open. Once no process declares the old
-// receiver, the event goes to the new one. If there still isn't a suitable relay after 15 minutes, any relay ends the
-// batch, and the status reports that no process can run the delivery.
+// That also works if you rename or remove such a receiver with [waybill.Registry.Rename] or [waybill.Registry.Remove]
+// while the batch is open. If there still isn't a suitable relay after 15 minutes, any relay ends the batch, and the
+// status reports that no process can run the delivery.
 func Start(ctx context.Context, st store.Store, tx waybill.Tx, then any, members []int64, opts ...Options) (int64, error) {
 	options, err := optional.One(opts)
 	if err != nil {
