@@ -81,7 +81,7 @@ func (p *twoPrograms) wantProblems(want ...string) {
 }
 
 const startBilling = "\nThe installed bridge can be the relay, if you give it --service shop." +
-	"\nWhile billing is missing, its events can't be pruned.\nIf you have deleted billing on purpose, " +
+	"\nWhile billing is missing, its batches can't finish, and its events can't be deleted, even with Keep or Delete.\nIf you have deleted billing on purpose, " +
 	`add Remove("billing") to its program (removed: in a receivers file), or run ` + "`bridge --namespace waybill remove billing`. " +
 	"Otherwise, start a relay in the receiver's program, which then gets these events. To list the subscriptions: " +
 	"$ bridge --namespace waybill subscriptions"

@@ -204,7 +204,7 @@ func TestAMissingReceiverIsReportedWithWhatItHoldsUp(t *testing.T) {
 		after := w.start("shop", w.receiver("mail"), func(reg *waybill.Registry) { reg.AllowUnmatched("done") })
 		after.startBatch(waybill.Envelope{Event: placed{"acme", 2}, Delete: waybill.WhenSucceeded})
 		time.Sleep(40 * time.Second)
-		w.wantProblems("at least 1 batch can't finish and at least 1 event with a Keep or Delete can't be deleted")
+		w.wantProblems("its batches can't finish, and its events can't be deleted, even with Keep or Delete")
 		w.wantProblems("add Remove(\"fax\") to its program (removed: in a receivers file), or run `bridge --namespace waybill remove fax`")
 		for _, action := range []ops.Action{{DryRun: true}, {}} {
 			if cancelled, err := ops.Remove(w.Context(), w.tool, "fax", action); cancelled != 2 {

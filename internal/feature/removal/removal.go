@@ -219,26 +219,6 @@ func CloseGap(ctx context.Context, db sqldb.Tables, records *owners.Records, nam
 	return owners.Write(ctx, db, fact.Update(db, owners.Encode(removal)))
 }
 
-// HeldUp is what waits for a receiver, besides its own work.
-type HeldUp struct {
-	Batches   int64 // that can't finish
-	Deletions int64 // events with their own retention
-}
-
-// FindHeldUp only reads the receiver's first rows, so there can be more.
-func FindHeldUp(ctx context.Context, db sqldb.Tables, name string) (held HeldUp, err error) {
-	rows, err := waiting(ctx, db, name)
-	if err != nil || len(rows) == 0 {
-		return held, err
-	}
-	events := make([]int64, len(rows))
-	for i, w := range rows {
-		events[i] = w.event
-	}
-	read := func(r scan.Row, h *HeldUp) error { return r.Scan(&h.Batches, &h.Deletions) }
-	return sqldb.FindOne(ctx, db.Searching(), "find what waits for "+name, read, feature.SQL(db).heldUp, named.Args{"ids": events})
-}
-
 // AwaitRetried waits until the receiver's relay has planned the events from before its removal that an operator has
 // retried. Otherwise a replay of the gap would put later events before them.
 func AwaitRetried(ctx context.Context, db sqldb.Tables, name string, last owners.Removal) error {

@@ -16,8 +16,7 @@ type statements struct {
 	// @yields, that doesn't count a placeholder without a target.
 	twins string
 
-	drop   string // deletes the pending rows with the @ids
-	heldUp string // returns a HeldUp for the events @ids
+	drop string // deletes the pending rows with the @ids
 }
 
 // statementsFor takes what precedes the name of a table, the casts of parameters, and the conditions for lists.
@@ -35,9 +34,6 @@ func statementsFor(prefix, text, bigint, inIDs, inNames string) *statements {
 SELECT id FROM (SELECT id, event_id, target` + ofReceiver + ` AND status = 'pending' ORDER BY available_at, id` + limit + `) AS d
  WHERE target = '' AND (` + isTwin(`delivery`) + ` OR ` + isTwin(`history`) + `)`,
 		drop: `DELETE FROM ` + prefix + `delivery WHERE id ` + inIDs + ` AND status = 'pending'`,
-		heldUp: `
-SELECT (SELECT count(DISTINCT batch_id) FROM ` + prefix + `batch_member WHERE event_id ` + inIDs + `),
-       (SELECT count(keep_seconds) FROM ` + prefix + `event WHERE id ` + inIDs + `)`,
 	}
 }
 

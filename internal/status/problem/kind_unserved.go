@@ -40,7 +40,6 @@ const Undeclared Kind = "undeclared"
 var undeclaredKind = definition{
 	Kind:    Undeclared,
 	Meaning: "Deliveries have been waiting for 2 minutes, and no running process declares their receiver.",
-	Reads:   heldUp,
 	Effect:  NamesState,
 	Remedy: always("Deploy the release or the receivers file that declares the receiver. To list the processes:",
 		command.Processes),

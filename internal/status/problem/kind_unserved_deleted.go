@@ -1,33 +1,14 @@
 package problem
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/removal"
 	"github.com/waybill-go/waybill/internal/feature/subscription"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/text/words"
-	"github.com/waybill-go/waybill/store"
 )
-
-// heldUp is what waits for each receiver that has work, and that no running process declares.
-var heldUp = read.NewFact(func(ctx context.Context, st store.Store, s *read.State) (all map[string]removal.HeldUp, err error) {
-	all = map[string]removal.HeldUp{}
-	for _, r := range s.Receivers {
-		if mayBeDeleted(s, r) && len(all) < maxHeldUp && err == nil {
-			all[r.Key], err = removal.FindHeldUp(ctx, st.Tables(), r.Key)
-		}
-	}
-	return all, s.UnlessDenied(err)
-})
-
-// maxHeldUp limits those reads, because all receivers are missing while the workers are down.
-const maxHeldUp = 5
 
 func mayBeDeleted(s *read.State, r *read.Receiver) bool {
 	return !s.Declares(r.Key) && !stored.OfOutbox(r.Key) && (s.IsOlder(r.UnplannedSince, read.RestartTime) || s.Owes(r, read.RestartTime))
@@ -41,17 +22,7 @@ func ifDeleted(s *read.State, f Finding, waiting []*read.Receiver) Finding {
 	}
 	key := waiting[i].Key
 	f.Otherwise = whatIfDeleted(s, unmatchedRows.In(s).Known, key)
-	var held []string
-	if n := heldUp.In(s)[key].Batches; n > 0 {
-		held = append(held, "at least "+words.Count(n, "batch", "batches")+" can't finish")
-	}
-	if n := heldUp.In(s)[key].Deletions; n > 0 {
-		held = append(held, "at least "+words.Count(n, "event", "events")+" with a Keep or Delete can't be deleted")
-	}
-	if held == nil {
-		held = []string{"its events can't be pruned"}
-	}
-	f.Details = append(f.Details, "While "+key+" is missing, "+phrase.List(held)+".")
+	f.Details = append(f.Details, "While "+key+" is missing, its batches can't finish, and its events can't be deleted, even with Keep or Delete.")
 	return f
 }
 
