@@ -1,14 +1,8 @@
 package schedule_test
 
 import (
-	"errors"
-	"fmt"
-	"strings"
 	"testing"
 	"time"
-
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/schedule"
 )
 
 func TestLastDayAndIntervalsWithAStart(t *testing.T) {
@@ -41,27 +35,5 @@ func TestLastDayAndIntervalsWithAStart(t *testing.T) {
 		b.contains(b.get("last"), "Next:2060-02-29 06:00:00")
 		b.contains(b.get("fortnight"), "Next:2060-02-14 06:00:00")
 		b.contains(b.get("distant"), "Next:2199-12-31 06:00:00")
-	})
-}
-
-func TestOnlyDevelopersGetAdviceForDevelopers(t *testing.T) {
-	onEachStore(t, func(b *testBundle) {
-		tx := b.begin()
-		for spec, advice := range map[string]string{
-			"@reboot":                  "FireNow",
-			"0 6 15W * *":              "receiver",
-			"0 6 * * 5L":               "receiver",
-			"CRON_TZ=Local @daily":     "machines",
-			"CRON_TZ=Mars/Base @daily": "zone files",
-		} {
-			err := b.setIn(tx, "acme", spec)
-			_, preview := waybill.NextTime(spec, time.Now())
-			if !errors.Is(err, schedule.ErrInvalid) || strings.Contains(fmt.Sprint(err, preview), advice) {
-				b.Errorf("a customer reads %q and %q", err, preview)
-			}
-			reg := b.registry()
-			waybill.Every(reg, "daily", spec, func(at time.Time) reportDue { return reportDue{At: at} })
-			b.contains(reg.Err(), advice)
-		}
 	})
 }

@@ -38,8 +38,7 @@ var loadLocation = time.LoadLocation
 
 func loadZone(name string) (*time.Location, error) {
 	if name == "" || name == "Local" || name == "localtime" {
-		return nil, fmt.Errorf("name the time zone, as in CRON_TZ=Europe/Berlin%w",
-			advice(", because machines can have different ones"))
+		return nil, errors.New("name the time zone, as in CRON_TZ=Europe/Berlin")
 	}
 	for _, name := range namesOf(name) {
 		if zone, err := loadLocation(name); err == nil {
@@ -49,8 +48,7 @@ func loadZone(name string) (*time.Location, error) {
 	if _, err := loadLocation("Europe/Berlin"); err != nil {
 		return nil, fmt.Errorf("time zone %.60q is unknown: %w", name, ErrNoZoneFiles)
 	}
-	return nil, fmt.Errorf("time zone %.60q is unknown: use a name such as Europe/Berlin%w", name,
-		advice(", or update this machine's zone files if the zone is new"))
+	return nil, fmt.Errorf("time zone %.60q is unknown: use a name such as Europe/Berlin", name)
 }
 
 // namesOf returns the name of a zone, followed by its other name if it has one.

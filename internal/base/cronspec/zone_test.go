@@ -55,11 +55,11 @@ func wantZone(t *testing.T, name string) {
 }
 
 func TestMachineWithoutZoneFiles(t *testing.T) {
-	if _, err := ParseForCustomer("CRON_TZ=Mars/Base @daily"); err == nil || errors.Is(err, ErrNoZoneFiles) {
+	if _, err := Parse("CRON_TZ=Mars/Base @daily"); err == nil || errors.Is(err, ErrNoZoneFiles) {
 		t.Errorf("a misspelled zone returns %v", err)
 	}
 	onlyZones(t, func(name string) bool { return name == "UTC" })
-	if _, err := ParseForCustomer("CRON_TZ=Asia/Tokyo @daily"); !errors.Is(err, ErrNoZoneFiles) {
+	if _, err := Parse("CRON_TZ=Asia/Tokyo @daily"); !errors.Is(err, ErrNoZoneFiles) {
 		t.Errorf("a correct zone returns %v", err)
 	}
 }
