@@ -11,6 +11,10 @@ import (
 	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
+// idMargin covers an insert that has drawn its id and is not a writing transaction yet. It also covers most ids that are
+// used again after a failover.
+const idMargin = 10_000
+
 // grant says whether the role could read the table at the last poll.
 type grant struct {
 	readable atomic.Pointer[bool] // nil before the first poll
@@ -41,7 +45,7 @@ func pollPostgres(p *plug.Poll, text string, work *Work) {
 			return err
 		}
 		work.Waiting = found.First.ID != position.None
-		at.EndPoll(found)
+		at.EndPoll(found, idMargin)
 		return nil
 	}
 	from := at.BeginPoll(time.Now())

@@ -92,7 +92,7 @@ SELECT placeholder.*, now() FROM unnest(@receivers::text[]) AS r (name)
           FROM (SELECT * ` + postgresDue + ` LIMIT @limit::integer) AS p WHERE ` + postgresIsLate + `)) AS placeholder`
 }
 
-// postgresPoll returns the receivers that have placeholders to plan, and the fields of polled. It has no
+// postgresPoll returns the receivers that have placeholders to plan, and the fields of position.Polled. It has no
 // EXISTS, because that would ignore the order and could choose another index. A timed placeholder moves the position to
 // the start, because it joins the new ones with its old id if it fails.
 const postgresPoll = `

@@ -1,4 +1,4 @@
-// Package position lets relays skip the rows of the incoming table that have already been fired.
+// Package position lets relays skip the incoming rows and the placeholders that have already been dealt with.
 package position
 
 import (
@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Position is where PostgreSQL begins to read the table. Rows are deleted when they are fired, so with an old
+// Position is where PostgreSQL begins to read such rows. They are deleted once they have been dealt with, so with an old
 // snapshot each poll and each batch would read the index entries of all of them.
 //
 // A row that is found late could be overtaken by a later row of its key. So the position passes an id only after all
@@ -16,7 +16,8 @@ import (
 type Position struct {
 	mu         sync.Mutex
 	from       Start
-	checkpoint Polled
+	drawn      int64  // at the last poll
+	checkpoint Polled // has the Drawn of the poll before it, because those ids were drawn before its NextTransaction
 	wholeAt    time.Time
 }
 
@@ -38,9 +39,6 @@ type Polled struct {
 const None int64 = math.MaxInt64
 
 const (
-	// idMargin covers an insert that has drawn its id and is not a writing transaction yet. It also covers most
-	// ids that are used again after a failover.
-	idMargin = 10_000
 	// retryMargin covers the transaction of an operator's retry.
 	retryMargin = time.Minute
 	wholeEvery  = time.Minute
@@ -64,18 +62,25 @@ func (p *Position) BeginPoll(now time.Time) Start {
 	return p.from
 }
 
-// EndPoll moves the position.
-func (p *Position) EndPoll(found Polled) {
+// EndPoll moves the position. It stays a margin of ids behind, for inserts that can draw an id before their transaction has
+// written anything.
+func (p *Position) EndPoll(found Polled, margin int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case found.Drawn < p.checkpoint.Drawn || found.NextTransaction < p.checkpoint.NextTransaction: // as after a restore
-		p.from.ID = 0
-		p.checkpoint = found
+	case found.Drawn < p.drawn || found.NextTransaction < p.checkpoint.NextTransaction: // as after a restore
+		p.from.ID, p.checkpoint = 0, Polled{}
 	case found.OldestOpen >= p.checkpoint.NextTransaction:
-		p.from.ID = max(p.from.ID, p.checkpoint.Drawn-idMargin)
-		p.checkpoint = found
+		p.from.ID = max(p.from.ID, p.checkpoint.Drawn-margin)
+		p.checkpoint = Polled{Drawn: p.drawn, NextTransaction: found.NextTransaction}
 	}
-	p.from.ID = min(p.from.ID, max(idMargin, found.First.ID)-idMargin)
+	p.from.ID, p.drawn = min(p.from.ID, max(margin, found.First.ID)-margin), found.Drawn
 	p.from.RetryAt = found.First.RetryAt.Add(-retryMargin)
+}
+
+// Forget makes the next reads begin at the start.
+func (p *Position) Forget() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.from, p.drawn, p.checkpoint = Start{}, 0, Polled{}
 }
