@@ -94,7 +94,6 @@ func TestTheLogDoesNotSlowDownThePrune(t *testing.T) {
 			s.wantRecords("after 40 days", 60)
 		}
 		time.Sleep(330 * day)
-		s.once(st) // the weekly check
 		s.once(st)
 		s.wantRecords("after a year", 0)
 	})

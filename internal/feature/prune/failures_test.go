@@ -239,7 +239,6 @@ func TestKeptFailuresDoNotSlowDownThePrune(t *testing.T) {
 		_, _, err = ops.Cancel(s.Context(), st, store.Filter{IDs: []int64{failed[30].ID}, Status: waybill.Failed}, ops.Action{})
 		s.wantError("<nil>", err)
 		time.Sleep(31 * day)
-		prunes("during the weekly check", 123) // with the record of the cancel
-		prunes("after it", 122)
+		prunes("after the dismissal", 122) // with the record of the cancel
 	})
 }

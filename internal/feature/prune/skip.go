@@ -22,17 +22,15 @@ import (
 // jumps over those. A batch that deletes nothing starts the search for such a range, which only reads, and takes much larger
 // steps than a prune.
 //
-// Someone may deal with these failures later, and a record's year ends, so the ranges are read again once a week. That happens
-// a part at a time, and only after a pass has finished, so that it never delays the deletion of other events.
+// Someone may deal with these failures later, and a record's year ends, so the ranges are forgotten once a week, and found again.
 
 const (
 	keptRanges declared.Kind = "kept_ranges" // its name is empty, and its value is a skipList
 
-	maxRanges    = 500 // the widest ones stay
-	firstPage    = 10  // events; small, because most searches end at the first one
-	largestPage  = 10_000
-	recheckEvery = 7 * 24 * time.Hour
-	recheckPages = 10 // after one pass
+	maxRanges   = 500 // the widest ones stay
+	firstPage   = 10  // events; small, because most searches end at the first one
+	largestPage = 10_000
+	forgetAfter = 7 * 24 * time.Hour
 )
 
 // idRange has the events after one id, up to and including another.
@@ -45,8 +43,7 @@ type idRange struct {
 type skipList struct {
 	Ranges    []idRange `json:"ranges"`     // in order, and with a gap between any two
 	Declared  []string  `json:"declared"`   // see store.PruneRequest
-	CheckedAt time.Time `json:"checked_at"` // when the last check has ended
-	Checked   int64     `json:"checked"`    // the id up to which the next one has got
+	CheckedAt time.Time `json:"checked_at"` // when the list was begun
 
 	store   store.Store
 	request store.PruneRequest
@@ -55,7 +52,8 @@ type skipList struct {
 // skipList returns the stored list if it still holds, and otherwise an empty one.
 func (f facts) skipList(st store.Store, request store.PruneRequest) *skipList {
 	s := new(skipList)
-	if json.Unmarshal([]byte(f.skip), s) != nil || !slices.Equal(s.Declared, request.Declared) {
+	if json.Unmarshal([]byte(f.skip), s) != nil || !slices.Equal(s.Declared, request.Declared) ||
+		time.Since(s.CheckedAt).Abs() >= forgetAfter {
 		s = &skipList{CheckedAt: time.Now(), Declared: request.Declared}
 	}
 	s.store, s.request = st, request
@@ -114,36 +112,6 @@ func (s *skipList) search(ctx context.Context, id int64) {
 	}
 }
 
-// recheck goes on with the weekly check. It forgets each page in which an event has to be deleted, so that the next pass
-// looks at it.
-func (s *skipList) recheck(ctx context.Context) {
-	for range recheckPages {
-		if len(s.Ranges) == 0 || time.Since(s.CheckedAt).Abs() < recheckEvery {
-			return
-		}
-		r, found := s.next(s.Checked)
-		if !found {
-			s.Checked, s.CheckedAt = 0, time.Now()
-			_ = s.save(ctx) // otherwise the next prune ends the check
-			return
-		}
-		r.After = max(r.After, s.Checked)
-		page, err := s.read(ctx, r, largestPage)
-		if err != nil {
-			return
-		}
-		if len(page) == largestPage {
-			r.Until = page[len(page)-1].id
-		}
-		if slices.ContainsFunc(page, func(c candidate) bool { return !c.isKept(s.request) && c.isOld(s.request) }) {
-			s.remove(r)
-		}
-		if s.Checked = r.Until; s.save(ctx) != nil {
-			return
-		}
-	}
-}
-
 // add takes a range that overlaps no other.
 func (s *skipList) add(added idRange) {
 	all := append(s.Ranges, added)
@@ -157,16 +125,9 @@ func (s *skipList) add(added idRange) {
 		}
 	}
 	if len(s.Ranges) > maxRanges {
-		s.remove(slices.MinFunc(s.Ranges, func(a, b idRange) int { return cmp.Compare(a.Until-a.After, b.Until-b.After) }))
+		narrowest := slices.MinFunc(s.Ranges, func(a, b idRange) int { return cmp.Compare(a.Until-a.After, b.Until-b.After) })
+		s.Ranges = slices.DeleteFunc(s.Ranges, func(r idRange) bool { return r == narrowest })
 	}
-}
-
-func (s *skipList) remove(removed idRange) {
-	var left []idRange
-	for _, r := range s.Ranges {
-		left = append(left, idRange{r.After, min(r.Until, removed.After)}, idRange{max(r.After, removed.Until), r.Until})
-	}
-	s.Ranges = slices.DeleteFunc(left, func(r idRange) bool { return r.Until <= r.After })
 }
 
 // read returns the first events of a range. It then pauses for as long as that took, to leave the database to the claims.
