@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
@@ -101,13 +100,8 @@ func (c *comparison) allAgree(event, otherWay string) bool {
 	}
 	c.disagreement = fmt.Errorf("the %s %s doesn't declare the Keep or Delete of %s, so events that are fired without it keep "+
 		"their longer time: declare it in all relays and workers of %s%s", c.running[i].Kind, c.running[i].ID, event, c.service(), otherWay)
-	if _, hasWarned := sqldb.Remembered[warnedOfRetention](c.db).LoadOrStore(event, true); !hasWarned {
-		c.log.Warn("an event's shorter retention isn't recorded yet, which is normal during its deploy", "error", c.disagreement)
-	}
 	return false
 }
-
-type warnedOfRetention struct{ sync.Map } // by event
 
 // ownRetentions has the zero value for the events that the program declares or receives without a retention.
 func (r *Registrar) ownRetentions() map[string]owners.Retention {

@@ -82,9 +82,8 @@ func TestAnEventsFirstRetentionWaitsForTheProcessesWithoutOne(t *testing.T) {
 			inSmallTown(t, func(w *town) {
 				production := w.start("shop", w.receiver("mail"))
 				time.Sleep(time.Second)
-				shorter := w.start("shop", w.receiver("mail"), keepsOrders(c.keep, c.when))
+				w.start("shop", w.receiver("mail"), keepsOrders(c.keep, c.when))
 				w.wantKeep("shop", 0)
-				shorter.log.Want(w, 1, "WARN", "isn't recorded yet")
 				w.wantProblems() // this can still be a deploy
 				time.Sleep(15 * time.Minute)
 				w.wantProblems("doesn't declare the Keep or Delete of order.placed")
