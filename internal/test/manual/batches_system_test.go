@@ -37,8 +37,7 @@ func addAlbum(ctx context.Context, db *postgres.DB, st *postgres.Store, album in
 			return err
 		}
 		_, err = batch.Start(ctx, st, waybill.TxFrom(ctx), AlbumResized{Album: album}, members, batch.Options{
-			Name:      fmt.Sprint("album ", album),
-			Receivers: batch.Only("photo.resize"),
+			Name: fmt.Sprint("album ", album),
 		})
 		return err
 	})
@@ -93,10 +92,7 @@ func openFolder(ctx context.Context, tx pgx.Tx, folder FolderDue) error {
 	if err != nil {
 		return err
 	}
-	_, err = batch.Start(ctx, st, tx, FolderCopied(folder), members, batch.Options{
-		Nested:    true,
-		Receivers: batch.Only("file.copy"),
-	})
+	_, err = batch.Start(ctx, st, tx, FolderCopied(folder), members, batch.Options{Nested: true})
 	return err
 }
 
