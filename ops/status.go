@@ -33,7 +33,7 @@ type Report struct {
 	// Warnings name what the status leaves out, because the role may not read it or the database lacks it. They
 	// also name a replica of MySQL that accepts writes, and old work that has started over because its worker stopped.
 	Warnings []string `json:"warnings,omitempty"`
-	// Hints suggest changes to your configuration, such as a separate lane. They don't affect OK.
+	// Hints point out settings that may not do what you intend. They don't affect OK.
 	Hints []string `json:"hints,omitempty"`
 
 	OpenBatches    int `json:"open_batches,omitempty"`

@@ -123,24 +123,3 @@ func TestRetryOfABatchReachesNestedOnes(t *testing.T) {
 		b.shows(b.get("rita", "delivery/4"), 200, "oscar")
 	})
 }
-
-func TestOverviewSuggestsASeparateLane(t *testing.T) {
-	inBubble(t, func(b *testBundle) {
-		run := func(context.Context, *waybill.Delivery) error { return nil }
-		b.store.Info().Registry.Add(waybill.Receiver{Key: "import", Event: "row", Run: run})
-		b.fire(100, waybill.Event{Name: "row", Payload: []byte("{}")})
-		b.fire(1, order)
-		time.Sleep(3 * time.Minute)
-		keys := []string{"import", "mail.receipt"}
-		for _, process := range []store.Process{
-			{ID: "host:1:aa", Kind: "relay", Queue: &store.QueueState{Receivers: keys}},
-			{ID: "host:1:bb", Kind: "worker", Slots: 1, Running: 1},
-		} {
-			process.Lanes, process.Receivers = []string{"default"}, keys
-			if err := b.store.Heartbeat(b.t.Context(), process); err != nil {
-				t.Fatal(err)
-			}
-		}
-		b.shows(b.get("rita", ""), 200, "Hint: mail.receipt has been waiting", "behind 100 deliveries to import")
-	})
-}

@@ -155,7 +155,17 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 			"that it still reads the queue " + l.queue + ", and look for errors in its log. To list the workers:"}
 		return found
 	}
-	return adviseOwnLane(s, found, receivers...)
+	found.Remedy.Advice = ownLaneAdvice(s, lane) + found.Remedy.Advice
+	return found
+}
+
+// ownLaneAdvice is for a lane in which several receivers have work. More workers only shorten the wait behind another
+// receiver's backlog, whereas a separate lane ends it.
+func ownLaneAdvice(s *read.State, lane string) string {
+	if len(read.Where(s.ReceiversOf(lane), func(r *read.Receiver) bool { return r.Due > 0 })) < 2 {
+		return ""
+	}
+	return "A lane starts its oldest deliveries first, so if urgent work is waiting behind another receiver's, give it its own lane. "
 }
 
 // moreWorkers advises "bridge worker" only if the lane has such a process. That command cannot serve an outbox,

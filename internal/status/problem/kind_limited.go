@@ -52,7 +52,8 @@ func limited(s *read.State, open []*read.Receiver) (found []Finding) {
 		if r.InPerMinute != nil {
 			grows.Details = []string{ratesText(*r.InPerMinute, r.DonePerMinute, r.Key)}
 		}
-		found = append(found, adviseOwnLane(s, causeOf(r, grows), r))
+		grows.Remedy.Advice = ownLaneAdvice(s, r.Lane) + grows.Remedy.Advice
+		found = append(found, causeOf(r, grows))
 	}
 	return found
 }

@@ -73,8 +73,8 @@ func runBulk(s *Shop, program store.Store, n int) {
 // separateLanes leaves the shop's receiver alone in its lane, if that is what the status advises.
 func separateLanes(s *Shop) {
 	text := s.Problem().Text
-	if !strings.Contains(text, "is waiting behind "+bulk) || !strings.Contains(text, "its own lane") {
-		s.t.Errorf("the status doesn't name %s and advise a lane:\n%s", bulk, text)
+	if !strings.Contains(text, "its own lane") {
+		s.t.Errorf("the status doesn't advise a lane:\n%s", text)
 	}
 	s.startProcesses()
 	relay, worker, state := s.relay, s.worker, *s.relay.Queue
