@@ -16,9 +16,7 @@ type Summary struct {
 	Parked, Running  int64 // of Unavailable
 	UnavailableSince time.Time
 
-	Others      int64     // pending ones with any other error
-	OthersLater int64     // of Others: not due yet
-	OthersUntil time.Time // their latest next attempt
+	Others int64 // pending ones with any other error
 }
 
 // Exist reports whether any delivery has been snoozed or is unavailable.
@@ -34,8 +32,7 @@ func (t Table) Summarize(ctx context.Context, receiver string, now time.Time) (S
 		return Summary{}, err
 	}
 	read := func(r scan.Row, s *Summary) error {
-		return r.Scan(&s.Snoozed, &s.Unavailable, &s.Parked, &s.Running, scan.Shown(&s.UnavailableSince),
-			&s.Others, &s.OthersLater, scan.Shown(&s.OthersUntil))
+		return r.Scan(&s.Snoozed, &s.Unavailable, &s.Parked, &s.Running, scan.Shown(&s.UnavailableSince), &s.Others)
 	}
 	return sqldb.FindOne(ctx, t.db.Searching(), countDeferred, read, t.sql().summary, named.Args{"receiver": receiver, "at": now})
 }

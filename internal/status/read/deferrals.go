@@ -26,16 +26,7 @@ func (r *Receiver) Failing() int64 {
 	return r.Retrying
 }
 
-// FailedInBackoff returns how many of Failing aren't due yet.
-func (r *Receiver) FailedInBackoff() int64 {
-	if r.Deferrals.Exist() {
-		return r.Deferrals.OthersLater
-	}
-	return r.inBackoff
-}
-
 func (s *State) readDeferrals(ctx context.Context, st store.Store, r *Receiver) (err error) {
-	r.BackoffUntil = r.RetriesUntil
 	table := deferral.TableOf(st)
 	if r.Retrying == 0 && (r.Queued+r.Running == 0 || !s.IsOlder(r.Oldest, RestartTime)) {
 		return nil
@@ -43,7 +34,6 @@ func (s *State) readDeferrals(ctx context.Context, st store.Store, r *Receiver) 
 	if r.Deferrals, err = table.Summarize(ctx, r.Key, s.At); err != nil || !r.Deferrals.Exist() {
 		return err
 	}
-	r.BackoffUntil = r.Deferrals.OthersUntil
 	if r.Deferrals.Unavailable > 0 {
 		if err := s.readOutage(ctx, st, r); err != nil {
 			return err

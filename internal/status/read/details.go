@@ -20,8 +20,6 @@ type Details struct {
 	// Deferrals is empty unless deliveries have returned waybill.Snooze or waybill.Unavailable.
 	Deferrals deferral.Summary
 	Outage    Outage
-	// BackoffUntil is RetriesUntil without those deliveries.
-	BackoffUntil time.Time
 
 	// FailingSince is since when the oldest delivery with a failed attempt has been failing. It is known once the
 	// receiver has owed a delivery for LateAfter. Paused keys do not count.
