@@ -9,9 +9,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/test/bubble"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/internal/test/stores"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
@@ -72,100 +70,15 @@ func (b *routeBundle) rounds(n int, each func()) (problems string) {
 
 func TestDeadRouteBesideHealthyOnes(t *testing.T) {
 	t.Parallel()
-	for key, name := range map[string]string{
-		stored.RabbitMQOutbox:         `messages to exchange "shop" with key "invoice"`,
-		stored.AsynqOutbox("default"): `tasks of type "invoice"`,
-	} {
+	for _, key := range []string{stored.RabbitMQOutbox, stored.AsynqOutbox("default")} {
 		t.Run(key, func(t *testing.T) {
 			stores.Each(t, func(t *testing.T, db *stores.Database) {
 				b := &routeBundle{storeBundle{T: t, Store: db.Open(outboxRegistry(key))}, key}
 				fails := func() { b.publish("invoice", 1, unroutable) }
 				b.publish("invoice", 1, succeeded)
 				lacks(t, b.rounds(5, fails), "failing")
-				contains(t, b.rounds(1, fails), "failing: "+name, unroutable.Error)
-				contains(t, b.rounds(7, func() {}), "failing: "+name)
-				lacks(t, b.rounds(1, func() { b.publish("invoice", 1, succeeded) }), "failing")
-				lacks(t, b.rounds(7, func() {}), "failing")
+				contains(t, b.rounds(26, func() {}), "failing: 5 ", unroutable.Error)
 			})
-		})
-	}
-}
-
-func TestOtherTrafficHidesNoSuccessOfARoute(t *testing.T) {
-	t.Parallel()
-	const healthy, dead = "<invoice>", "default:<invoice>" // in RabbitMQ, only their exchanges differ
-	for key, name := range map[string]string{
-		stored.RabbitMQOutbox:         `messages to exchange "" with key "<invoice>"`,
-		stored.AsynqOutbox("default"): `tasks of type "default:<invoice>"`,
-	} {
-		t.Run(key, func(t *testing.T) {
-			t.Parallel()
-			stores.Each(t, func(t *testing.T, db *stores.Database) {
-				b := &routeBundle{storeBundle{T: t, Store: db.Open(outboxRegistry(key))}, key}
-				b.publish("scheduled", 1, store.Ack{Status: waybill.Pending, Wait: 90 * time.Second, Deferred: true})
-				b.publish("scheduled", 5, unroutable) // the older delivery succeeds after these
-				b.publish(healthy, 4, unroutable)
-				b.publish(dead, 3, unroutable)
-				b.publish(healthy, 1, succeeded)
-				for range 10 {
-					b.publish("good", read.PageSize/10, succeeded)
-				}
-				contains(t, b.rounds(7, func() {}), "failing: "+name)
-				b.publish(dead, 1, succeeded)
-				lacks(t, b.rounds(1, func() {}), "failing")
-			})
-		})
-	}
-}
-
-func TestFailuresBeyondTheSearchBlameNoRoute(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		db, key := stores.Postgres(t), stored.RabbitMQOutbox
-		b := &routeBundle{storeBundle{T: t, Store: db.Open(outboxRegistry(key))}, key}
-		b.publish("invoice", 3, unroutable)
-		db.Exec(`SELECT setval('waybill.delivery_id_seq', 1000000)`)
-		lacks(t, b.rounds(7, func() {}), "failing")
-		time.Sleep(read.PersistentAfter)
-		contains(t, b.rounds(1, func() {}), "failing: 3 messages in")
-	})
-}
-
-func TestRoutesThatAreNotDead(t *testing.T) {
-	t.Parallel()
-	for name, before := range map[string]func(b *routeBundle){
-		"one bad message": func(b *routeBundle) { b.publish("invoice", 1, unroutable) },
-		"one bad message on each route": func(b *routeBundle) {
-			for i := range 6 {
-				b.publish(fmt.Sprint("route", i), 1, unroutable)
-			}
-		},
-		"bad messages on a working route": func(b *routeBundle) { b.publish("good", 6, unroutable) },
-		"bad messages in an earlier burst": func(b *routeBundle) {
-			for range 6 {
-				b.publish("invoice", 3, succeeded)
-				b.publish("invoice", 1, unroutable)
-			}
-			b.publish("good", 1000, succeeded)
-		},
-		"snoozes": func(b *routeBundle) {
-			b.publish("invoice", 6, store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: "not yet", Deferred: true})
-		},
-		"a short outage after a long wait": func(b *routeBundle) {
-			b.record("invoice", 6)
-			time.Sleep(3 * time.Minute)
-			brief := unroutable
-			brief.Wait = time.Minute
-			b.end(b.key, brief)
-		},
-	} {
-		bubble.Run(t, name, func(t *testing.T) {
-			key := stored.RabbitMQOutbox
-			b := &routeBundle{storeBundle{T: t, Store: sqlitetest.Memory(t, outboxRegistry(key))}, key}
-			before(b)
-			for range 4 {
-				lacks(t, b.rounds(2, func() {}), "failing")
-			}
 		})
 	}
 }
@@ -200,18 +113,6 @@ func TestStatusNamesTheMessageThatHoldsItsRoute(t *testing.T) {
 }
 
 var needsRoom = store.Ack{Status: waybill.Pending, Wait: time.Hour, Error: stored.QueueRefused + stored.NeedsRoom + "5 bytes"}
-
-func TestStatusNamesAMessageOfTheRouteInItsHeadline(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		key := stored.RabbitMQOutbox
-		b := &routeBundle{storeBundle{T: t, Store: stores.SQLite(t).Open(outboxRegistry(key))}, key}
-		b.publish("default:earlier", 1, needsRoom)
-		b.publish("default:mails", 3, needsRoom)
-		b.publish("default:later", 1, needsRoom)
-		contains(t, b.rounds(8, func() {}), `with key "mails" keep failing`, "cancel delivery 2`")
-	})
-}
 
 func TestAFullQueueDoesNotHideMessagesThatFailedForGood(t *testing.T) {
 	t.Parallel()

@@ -33,7 +33,6 @@ type Details struct {
 	// Newest are the attempts of the last hour, newest first and at most 100.
 	Newest []store.Attempt
 
-	DeadRoute *DeadRoute       // of an Outbox
 	NeedsRoom []store.Delivery // at most one message that its queue rejects, and that later ones are waiting for
 
 	// QueuedRows have been due for GraceTime. While a backlog has runs, they are only read after PersistentAfter.
@@ -59,7 +58,7 @@ func (s *State) readDetails(ctx context.Context, st store.Store) error {
 		s.warnOfStops(r)
 		for _, step := range []func(context.Context, store.Store, *Receiver) error{
 			s.readDeferrals, s.readFailingSince, s.readEndpoints, s.readNewest, s.readProgress, s.readOverdueKeys,
-			s.readDeadRoute, s.readNeedsRoom,
+			s.readNeedsRoom,
 		} {
 			if err := step(ctx, st, r); err != nil {
 				return err
@@ -194,6 +193,15 @@ func (s *State) readNewest(ctx context.Context, st store.Store, r *Receiver) (er
 	}
 	filter := store.HistoryFilter{Receivers: []string{r.Key}, Limit: int(min(Attempts(lastHour), most))}
 	r.Newest, err = st.History(ctx, filter)
+	return err
+}
+
+func (s *State) readNeedsRoom(ctx context.Context, st store.Store, r *Receiver) error {
+	if !stored.IsRabbitMQOutbox(r.Key) || r.Failing() == 0 || !s.Owes(r, GraceTime) {
+		return nil
+	}
+	rejected, err := st.Deliveries(ctx, store.Filter{Receiver: r.Key, State: stored.Owed, Error: stored.NeedsRoom, Limit: PageSize})
+	r.NeedsRoom = rejected[max(0, len(rejected)-1):] // the oldest
 	return err
 }
 
