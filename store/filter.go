@@ -82,10 +82,6 @@ type CountRequest struct {
 	// UpTo lets the store stop at this number of owed deliveries, and of settled ones. With 0, it counts them all.
 	UpTo int
 
-	// The other fields are for a filter with a settled status.
-
-	// Above lets the store leave out the deliveries up to this id.
+	// Above lets the store leave out the deliveries up to this id. It is for a filter with a settled status.
 	Above int64
-	// Headers only counts the deliveries whose event has these headers, and lacks the empty ones.
-	Headers map[string]string
 }
