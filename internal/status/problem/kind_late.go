@@ -17,10 +17,8 @@ const Late Kind = "late"
 
 var lateKind = definition{
 	Kind: Late,
-	Meaning: "Deliveries are overdue. They have waited for 5 minutes in a backlog that will take " +
-		"at least 30 more minutes to clear, or for " +
-		"2 minutes for messages that don't reach the workers, or they have made no progress for 10 minutes. Any other " +
-		"unexplained delay is reported here too.",
+	Meaning: "Deliveries are overdue, because a backlog won't clear soon, messages don't reach the workers, or for a " +
+		"reason that no other problem explains.",
 	Reads: links,
 	Links: showDeliveries,
 }

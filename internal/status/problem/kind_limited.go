@@ -16,7 +16,7 @@ const Limited Kind = "limited"
 
 var limitedKind = definition{
 	Kind:    Limited,
-	Meaning: "Deliveries have been waiting for 5 minutes because of a limit, and the backlog is growing.",
+	Meaning: "Deliveries are waiting because of a limit, and the backlog is growing.",
 	Reads:   justFreed,
 	Links:   showLimits,
 }

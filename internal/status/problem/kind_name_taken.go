@@ -17,9 +17,8 @@ const NameTaken Kind = "name_taken"
 
 var nameTakenKind = definition{
 	Kind: NameTaken,
-	Meaning: "A service declares a receiver, a schedule or an Asynq queue whose name belongs to another service, so it " +
-		"doesn't run there. This is also reported while work from that time is still waiting, and for tasks that a " +
-		"service has enqueued to another's queue without `ServedBy`.",
+	Meaning: "A service uses the name of another service's receiver, schedule or Asynq queue, so its own work doesn't run." +
+		" For tasks that are meant for the other service, set `ServedBy`.",
 }
 
 // takenNames has two sources, because a program that only fires has no heartbeat, and a schedule leaves no rows behind.

@@ -18,9 +18,8 @@ import (
 const SlotsHeld Kind = "slots_held"
 
 var slotsHeldKind = definition{
-	Kind: SlotsHeld,
-	Meaning: "For 2 minutes, one receiver has been occupying slots that others need, or its runs are hanging long " +
-		"after their timeout.",
+	Kind:      SlotsHeld,
+	Meaning:   "Deliveries are waiting because one receiver's slow or hanging runs occupy the slots.",
 	Reads:     crowdings,
 	Reporters: []reporter{crowdingOut},
 	Unless:    slotsAreReported,

@@ -18,7 +18,7 @@ const Unmatched Kind = "unmatched"
 
 var unmatchedKind = definition{
 	Kind:      Unmatched,
-	Meaning:   "Events were fired while no receiver of their service listened for their name, and no subscriber either.",
+	Meaning:   "Events were fired that no receiver was listening for.",
 	Reads:     unmatchedRows,
 	Reporters: []reporter{unmatchedEvents},
 }

@@ -17,9 +17,8 @@ import (
 const NoRelay Kind = "no_relay"
 
 var noRelayKind = definition{
-	Kind: NoRelay,
-	Meaning: "Deliveries have been waiting for 30 seconds, and no relay is running for their lane or subscriber. Or a lane " +
-		"only has a stock relay, and its workers are too old for that.",
+	Kind:      NoRelay,
+	Meaning:   "Deliveries are waiting, and there is no running relay that can serve their receiver.",
 	Reporters: []reporter{workersTooOld},
 	Unless:    allWritesRefused,
 	Effect:    NamesState,
@@ -30,7 +29,7 @@ const NoWorker Kind = "no_worker"
 
 var noWorkerKind = definition{
 	Kind:    NoWorker,
-	Meaning: "Deliveries have been waiting for 30 seconds, and no worker is running for their lane.",
+	Meaning: "Deliveries are waiting, and no worker is running for their lane.",
 	Effect:  NamesState,
 	Links:   showDeliveries,
 }
@@ -39,7 +38,7 @@ const Undeclared Kind = "undeclared"
 
 var undeclaredKind = definition{
 	Kind:    Undeclared,
-	Meaning: "Deliveries have been waiting for 2 minutes, and no running process declares their receiver.",
+	Meaning: "Deliveries are waiting, and no running process declares their receiver.",
 	Effect:  NamesState,
 	Remedy: always("Deploy the release or the receivers file that declares the receiver. To list the processes:",
 		command.Processes),
