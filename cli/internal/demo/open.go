@@ -42,6 +42,17 @@ func (d *demo) removeAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// open opens the store and the queue, and passes them to Opened.
+func (d *demo) open(ctx context.Context, reg *waybill.Registry, keep time.Duration) error {
+	if err := d.openStore(ctx, reg, keep); err != nil {
+		return err
+	}
+	if err := d.openQueue(ctx); err != nil || d.Opened == nil {
+		return err
+	}
+	return d.Opened(d.store, d.queue)
+}
+
 // openStore creates tables in the given database, or in a file in a temporary folder.
 func (d *demo) openStore(ctx context.Context, reg *waybill.Registry, keep time.Duration) error {
 	options := wire.StoreOptions{

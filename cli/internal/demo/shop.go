@@ -3,209 +3,156 @@ package demo
 import (
 	"cmp"
 	"context"
-	"database/sql"
 	"errors"
-	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
-	"github.com/hibiken/asynq"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/waybill-go/waybill"
-	waybillasynq "github.com/waybill-go/waybill/backend/asynq"
-	"github.com/waybill-go/waybill/batch"
+	"github.com/waybill-go/waybill/bridge"
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/connect/launch"
-	"github.com/waybill-go/waybill/internal/storage/port"
-	"github.com/waybill-go/waybill/relay"
-	"github.com/waybill-go/waybill/schedule"
-	"github.com/waybill-go/waybill/store"
-	"github.com/waybill-go/waybill/worker"
 )
 
 const (
-	shopKeep = 24 * time.Hour // of finished events: the planner needs a day, and then the file stops growing
+	shopKeep = 24 * time.Hour // of finished events, so that the file stops growing
 	// maxOwed stops the traffic, because a forgotten pause would otherwise fill the disk.
 	maxOwed = 20_000
+
+	firstOrder    = 48_200
+	campaignEvery = 150 // orders
+	rareCurrency  = "ISK"
 )
 
-// shop is a run of RunShop. shop_receivers.go declares it, shop_traffic.go fires its events, and
-// shop_history.go makes up its past.
-type shop struct {
-	demo
-	outbox *waybillasynq.Outbox
-	redis  *miniredis.Miniredis
-	failed sync.Map // has the deliveries that have failed on purpose
-}
+var customers = []string{"acme", "birch-cafe", "contoso", "delta-bikes", "evergreen", "fjord-books", "globex", "hooli"}
+
+// The events of the shop.
+type (
+	orderPaid struct {
+		Order     int    `json:"order"`
+		Customer  string `json:"customer"`
+		Currency  string `json:"currency"`
+		VATNumber string `json:"vat_number,omitempty"`
+	}
+	offerMade struct {
+		Customer string `json:"customer"`
+	}
+	reportDue struct{}
+)
 
 // RunShop runs a small shop with some problems until ctx ends, and then removes everything that it created.
-// It uses only Opened and Logger of config. The store is always a temporary file, because the shop writes
-// made-up figures into it.
+// It uses only Opened and Logger of config, and its store is always a temporary file.
 func RunShop(ctx context.Context, config Config) (err error) {
-	s := &shop{demo: demo{Config: Config{Opened: config.Opened}, namespace: "waybill"}}
-	s.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
-	defer func() { err = errors.Join(err, s.removeAll(ctx)) }()
-	if err := s.run(ctx); ctx.Err() == nil {
+	d := &demo{Config: Config{Backend: Local, Opened: config.Opened}, namespace: "waybill"}
+	d.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
+	defer func() { err = errors.Join(err, d.removeAll(ctx)) }()
+	if err := d.runShop(ctx); ctx.Err() == nil {
 		return err
 	}
 	return nil // a stop is the normal end, even during startup
 }
 
-func (s *shop) run(ctx context.Context) error {
-	if err := s.openStore(ctx, s.registry(), shopKeep); err != nil {
+func (d *demo) runShop(ctx context.Context) error {
+	if err := d.open(ctx, shopRegistry(), shopKeep); err != nil {
 		return err
 	}
-	if err := s.openRedis(); err != nil {
+	if _, err := d.store.FireAll(ctx, troubledOrders()...); err != nil {
 		return err
-	}
-	if err := s.startAsynq(); err != nil {
-		return err
-	}
-	started := time.Now()
-	if err := s.writeHistory(ctx, started); err != nil {
-		return fmt.Errorf("write the history of the shop: %w", err)
-	}
-	if _, err := s.store.FireAll(ctx, firstEvents(started)...); err != nil {
-		return err
-	}
-	for order := firstOrder - brokenImages; order < firstOrder; order++ {
-		if err := s.record(ctx, nil, newTask(imageResize, order)); err != nil {
-			return err
-		}
-	}
-	if err := s.importProducts(ctx, firstImport-int(firstImportAge.Minutes())*sellerRate); err != nil {
-		return err
-	}
-	if err := s.inTx(ctx, s.setStatementTimes); err != nil {
-		return err
-	}
-	if s.Opened != nil {
-		if err := s.Opened(s.store, s.queue); err != nil {
-			return err
-		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.serve(ctx, slots, waybill.DefaultLane, "mail", "partners") })
-	group.Go(func() error { return s.serve(ctx, campaignSlots, "campaigns") })
-	group.Go(func() error { return s.outbox.Run(ctx) })
-	group.Go(func() error { return s.trade(ctx, started) })
+	group.Go(func() error { return bridge.Run(ctx, d.store, d.queue, bridge.Options{Slots: slots, Logger: d.Logger}) })
+	group.Go(func() error { return d.trade(ctx) })
 	return group.Wait()
 }
 
-func (s *shop) setStatementTimes(ctx context.Context, tx *sql.Tx) error {
-	for i, customer := range customers {
-		times := statementTimes[i%len(statementTimes)]
-		if err := schedule.Set(ctx, s.store, waybill.FromSQL(tx), statementSchedule, customer, times); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// shopRegistry has an ordered receiver with a blocked key, one with failed deliveries, one that often needs a retry, one
+// that gets bursts, and one for a schedule.
+func shopRegistry() *waybill.Registry {
+	reg := waybill.NewRegistry("shop")
+	waybill.Declare[orderPaid](reg, "order.paid")
+	waybill.Declare[offerMade](reg, "offer.made")
+	waybill.Declare[reportDue](reg, "report.due")
 
-// serve runs one worker for some lanes, and their relays.
-func (s *shop) serve(ctx context.Context, slots int, lanes ...string) error {
-	process := launch.Process{Store: s.store, Queue: s.queue, Relayed: lanes, Worked: lanes, Queued: lanes, Logger: s.Logger}
-	relays, err := process.NewRelays(relay.Config{})
-	w, workerErr := worker.New(worker.Config{Store: s.store, Backend: s.queue, Lanes: lanes, Slots: slots, Logger: s.Logger})
-	if err := cmp.Or(err, workerErr); err != nil {
-		return err
-	}
-	return relays.Run(ctx, w.Run)
-}
-
-// openRedis starts a Redis inside this process. Workers poll it rarely, because its scripts are slow.
-func (s *shop) openRedis() error {
-	server, url, err := s.startRedis()
-	if err != nil {
-		return err
-	}
-	queue, err := waybillasynq.Open(url, waybillasynq.Options{CheckInterval: 2 * time.Second, Logger: s.Logger})
-	if err != nil {
-		return err
-	}
-	s.redis, s.queue = server, queue
-	s.onExit(func(context.Context) error { return queue.Close() })
-	return nil
-}
-
-// startAsynq starts an Asynq server with an Outbox.
-func (s *shop) startAsynq() error {
-	redis := asynq.RedisClientOpt{Addr: s.redis.Addr(), ReadTimeout: 10 * time.Second}
-	config := asynq.Config{Concurrency: 4, Queues: map[string]int{taskQueue: 1}, LogLevel: asynq.FatalLevel}
-	outbox, err := waybillasynq.NewOutbox(s.store, redis, config, waybillasynq.OutboxOptions{Logger: s.Logger})
-	if err != nil {
-		return err
-	}
-	s.outbox = outbox
-	s.onExit(func(context.Context) error { return outbox.Close() })
-	if err := outbox.Every("expire-carts", "*/5 * * * *", asynq.NewTask("cart:expire", nil), inTaskQueue); err != nil {
-		return err
-	}
-	server := outbox.NewServer(redis, config)
-	if err := server.Start(outbox.Handler(asynq.HandlerFunc(s.runTask))); err != nil {
-		return err
-	}
-	s.onExit(func(context.Context) error { server.Shutdown(); return nil })
-	return nil
-}
-
-// trade fires the events of one order after the other, until ctx ends.
-func (s *shop) trade(ctx context.Context, started time.Time) error {
-	nextImport, nextCampaign := started.Add(importEvery-firstImportAge), started.Add(campaignEvery/2)
-	for number := firstOrder; ; number++ {
-		wait := untilNextOrder(time.Now())
-		if !clock.Sleep(ctx, wait) {
+	// Each delivery fails only once, so that an operator's retry succeeds.
+	var failed sync.Map
+	failOnce := func(order int, text string) error {
+		if _, ranBefore := failed.LoadOrStore(order, true); ranBefore {
 			return nil
 		}
-		s.redis.FastForward(wait) // its keys do not expire by themselves
-		owed, err := s.owed(ctx)
+		return waybill.Permanent(errors.New(text))
+	}
+
+	byCustomer := &waybill.Flow{Ordered: true, Key: waybill.KeyOf(func(e orderPaid) string { return e.Customer })}
+	waybill.On(reg, "ledger.post", func(ctx context.Context, e orderPaid) error {
+		if e.Currency == rareCurrency {
+			return failOnce(e.Order, "the ledger has no exchange rate for "+rareCurrency)
+		}
+		return work(ctx, 60*time.Millisecond)
+	}, waybill.Options{Flow: byCustomer})
+
+	waybill.On(reg, "invoice.create", func(ctx context.Context, e orderPaid) error {
+		if e.VATNumber != "" {
+			return failOnce(e.Order, "422 Unprocessable Entity: the tax service cannot check the VAT number")
+		}
+		return work(ctx, 400*time.Millisecond)
+	})
+
+	waybill.On(reg, "mail.receipt", func(ctx context.Context, _ orderPaid) error {
+		if rand.Float64() < 0.15 {
+			return errors.New("451 the mail server is busy, try again later")
+		}
+		return work(ctx, 250*time.Millisecond)
+	}, waybill.Options{Lane: "mail", Flow: &waybill.Flow{Limit: waybill.Limit{Rate: 10}}})
+
+	waybill.On(reg, "campaign.send", func(ctx context.Context, _ offerMade) error {
+		return work(ctx, 600*time.Millisecond)
+	}, waybill.Options{Lane: "campaigns"})
+
+	waybill.On(reg, "report.build", func(ctx context.Context, _ reportDue) error { return work(ctx, 2*time.Second) })
+	waybill.Every(reg, "stock-report", "* * * * *", func(time.Time) reportDue { return reportDue{} })
+	return reg
+}
+
+// work takes about the usual time. A few runs take much longer.
+func work(ctx context.Context, usual time.Duration) error {
+	clock.Sleep(ctx, usual/2+time.Duration(rand.ExpFloat64()*float64(usual/2)))
+	return ctx.Err()
+}
+
+// troubledOrders returns the only orders whose deliveries fail for good, and those that wait behind one of them.
+func troubledOrders() []any {
+	events := []any{orderPaid{Order: firstOrder - 10, Customer: customers[0], Currency: rareCurrency}}
+	for number := firstOrder - 9; number < firstOrder; number++ {
+		events = append(events, orderPaid{Order: number, Customer: customers[0], Currency: "EUR"})
+	}
+	for i, customer := range customers[1:] {
+		events = append(events, orderPaid{Order: firstOrder - 20 + i, Customer: customer, Currency: "EUR", VATNumber: "DE811000000"})
+	}
+	return events
+}
+
+// trade fires about one order a second, and now and then a campaign, until ctx ends.
+func (d *demo) trade(ctx context.Context) error {
+	anyCustomer := func() string { return customers[rand.IntN(len(customers))] }
+	for n := 0; clock.Sleep(ctx, rand.N(2*time.Second)); n++ {
+		owed, err := d.owed(ctx)
 		if err != nil {
 			return err
 		}
 		if owed >= maxOwed {
 			continue
 		}
-		now := time.Now()
-		if now.After(nextImport) {
-			if err := s.importProducts(ctx, importSize); err != nil {
-				return err
+		events := []any{orderPaid{Order: firstOrder + n, Customer: anyCustomer(), Currency: "EUR"}}
+		if n%campaignEvery == 0 {
+			for range 100 + rand.IntN(100) {
+				events = append(events, offerMade{anyCustomer()})
 			}
-			nextImport = now.Add(importEvery)
 		}
-		events := orderEvents(number, now)
-		if now.After(nextCampaign) {
-			events, nextCampaign = append(events, campaignEvents()...), now.Add(campaignEvery)
-		}
-		if err := s.record(ctx, events, newTask(anyTaskType(), number)); err != nil {
+		if _, err := d.store.FireAll(ctx, events...); err != nil {
 			return err
 		}
 	}
-}
-
-// importProducts fires the changes of the big seller as a batch, which a report follows.
-func (s *shop) importProducts(ctx context.Context, products int) error {
-	return s.store.Transaction(ctx, "", func(ctx context.Context, tx any, in store.Store) error {
-		ids, err := in.FireAll(ctx, importEvents(products)...)
-		if err != nil {
-			return err
-		}
-		_, err = batch.Start(ctx, in, port.TxOf(tx), reportDue{"import"}, ids, batch.Options{Name: "import of " + bigSeller})
-		return err
-	})
-}
-
-// record writes events and a task in one transaction, as an application does.
-func (s *shop) record(ctx context.Context, events []any, task *asynq.Task) error {
-	return s.inTx(ctx, func(ctx context.Context, tx *sql.Tx) error {
-		for _, event := range events {
-			if _, err := s.store.Fire(ctx, waybill.FromSQL(tx), event); err != nil {
-				return err
-			}
-		}
-		_, err := s.outbox.Enqueue(ctx, waybill.FromSQL(tx), task, inTaskQueue)
-		return err
-	})
+	return nil
 }
