@@ -11,7 +11,6 @@ func TestDocumentedLimits(t *testing.T) {
 	documented.CompareLimits(t, "web", map[string]int64{
 		"users file of the dashboard":        maxUsersFile,
 		"body of a request":                  maxForm,
-		"pages with live updates":            liveClients,
 		"payload on a page of the dashboard": shownPayload,
 	})
 }

@@ -50,7 +50,6 @@ func TestASlowChartAppearsByItself(t *testing.T) {
 	if page.Eval(`document.getElementById("chart").innerText.includes("Reload")`) != false {
 		t.Error("the chart asks for a reload although JavaScript works")
 	}
-	page.Eval(`changes.onmessage = null`) // so that a change of the status can't be what shows it
 	close(st.released)
 	page.WaitFor("No data yet")
 }

@@ -31,7 +31,7 @@ type overviewData struct {
 	revealed bool        // it has texts that only users with the right to payloads may see
 }
 
-// overviewPage adds what only the page needs. Other pages and the live updates read the data without it.
+// overviewPage adds what only the page needs. Other pages read the data without it.
 type overviewPage struct {
 	*overviewData
 	Installation installation `json:"installation"`

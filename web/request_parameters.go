@@ -205,7 +205,7 @@ func (r *request) receiverKey(name string) (string, error) {
 	if r.Method == http.MethodPost {
 		return console.ReceiverKey(r.Context(), r.Config.Store, name)
 	}
-	key, err := r.shared.get(r.Context(), question{address: "key of " + name}, func() (any, error) {
+	key, err := r.keys.get(r.Context(), question{address: name}, func() (any, error) {
 		return console.ReceiverKey(r.Context(), r.Config.Store, name)
 	})
 	if err != nil {

@@ -4,27 +4,17 @@ const root = document.querySelector(".brand").href;
 const live = document.getElementById("live");
 
 let refreshing = false;
-let outdated = false; // a change is not shown yet
-let loading; // the timer that asks again for a chart that the server is still reading
 
 async function refresh() {
   const main = document.querySelector("main[data-refresh]");
-  if (!main) return;
-  outdated = true;
-  if (refreshing || document.hidden || holds(main)) return;
+  if (!main || refreshing || document.hidden || holds(main)) return;
   refreshing = true;
-  outdated = false;
   try {
     const answer = await fetch(location.href);
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
     const next = page.querySelector("main");
     if (!next) throw new Error("the answer is not a page");
-    if (holds(main, next)) {
-      outdated = true;
-      return;
-    }
-    clearTimeout(loading);
-    if (next.querySelector("[aria-busy]")) loading = setTimeout(refresh, 2000);
+    if (holds(main, next)) return;
     const focused = document.activeElement;
     patchChildren(main, next);
     // An element that has moved has lost the focus.
@@ -33,7 +23,6 @@ async function refresh() {
     show("good", "Up to date");
     document.dispatchEvent(new Event("refreshed"));
   } catch {
-    outdated = true;
     show("bad", "Can't reach the dashboard");
   } finally {
     refreshing = false;
@@ -96,23 +85,10 @@ function patch(node, next) {
   patchChildren(node, next);
 }
 
-// The server says when something has changed. Without that, the page asks from time to time.
-// Hidden pages do not listen, because browsers have only 6 connections to a server.
-let changes;
-
-function listen() {
-  changes?.close();
-  if (document.hidden) return;
-  changes = new EventSource(root + "live");
-  changes.onmessage = refresh;
-  refresh();
-}
-
-listen();
-document.addEventListener("visibilitychange", listen);
-setInterval(() => {
-  if (outdated || changes?.readyState !== EventSource.OPEN) refresh();
-}, 10000);
+// The server shares its answers between browsers, so asking often is cheap.
+refresh();
+setInterval(refresh, 3000);
+document.addEventListener("visibilitychange", refresh);
 
 // What an action has done may soon be undone, so the page does not say it for ever.
 setTimeout(() => document.querySelector(".done")?.remove(), 60000);

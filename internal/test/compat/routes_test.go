@@ -103,7 +103,6 @@ func TestCompatibleDashboard(t *testing.T) {
 				facts = append(facts, method+" "+target)
 			}
 		}
-		probe("GET", "/live")
 		for target, at := range api.Paths {
 			for method, o := range map[string]*operation{"GET": at.Get, "POST": at.Post} {
 				if o == nil {

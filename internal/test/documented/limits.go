@@ -33,7 +33,6 @@ var limitsOfPackages = map[string][]string{
 	"web": {
 		"users file of the dashboard",
 		"body of a request",
-		"pages with live updates",
 		"payload on a page of the dashboard",
 	},
 	"textfile": {"certificate or key file"},
