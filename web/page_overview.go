@@ -27,8 +27,7 @@ type overviewData struct {
 	Hours map[string][]console.Minute `json:"last_hour"` // by receiver
 	Slots *ops.Slots                  `json:"slots"`
 
-	whole    *ops.Report // with all receivers
-	revealed bool        // it has texts that only users with the right to payloads may see
+	whole *ops.Report // with all receivers
 }
 
 // overviewPage adds what only the page needs. Other pages read the data without it.
@@ -118,12 +117,6 @@ func (o *overviewPage) WithoutLane() int64 {
 	return owed
 }
 
-// sharedOverview is the overview for users who may not see payloads.
-type sharedOverview struct {
-	*overviewData
-	complete bool // nothing is hidden, so it is also that of the others
-}
-
 // shownReceivers limits the page. Receivers with most to do come first if there are more.
 const shownReceivers = 500
 
@@ -136,7 +129,7 @@ func overview(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.shared.get(r.Context(), question{address: shown.Name, payloads: current.revealed}, func() (any, error) {
+	return r.shared.get(r.Context(), question{address: shown.Name, payloads: r.User.Payloads}, func() (any, error) {
 		return r.withPictures(current, shown)
 	})
 }
@@ -165,33 +158,13 @@ func isUnused(lane *ops.Lane) bool {
 
 // currentOverview returns the overview as the user may see it, without pictures.
 func (r *request) currentOverview() (*overviewData, error) {
-	o, err := r.concealedOverview(r.Context())
-	if err != nil || o.complete || !r.User.Payloads {
-		return o.overviewData, err
-	}
-	data, err := r.shared.get(r.Context(), question{payloads: true}, func() (any, error) {
-		o, err := r.readOverview(r.Context(), r.Store)
-		if err == nil {
-			o.revealed = true
-		}
-		return o, err
+	data, err := r.shared.get(r.Context(), question{payloads: r.User.Payloads}, func() (any, error) {
+		return r.readOverview(r.Context(), r.Store)
 	})
 	if err != nil {
-		return nil, err
+		return nil, failure{http.StatusServiceUnavailable, err}
 	}
 	return data.(*overviewData), nil
-}
-
-func (d *dashboard) concealedOverview(ctx context.Context) (sharedOverview, error) {
-	data, err := d.shared.get(ctx, question{}, func() (any, error) {
-		st := d.storeFor(User{}).(*concealed)
-		o, err := d.readOverview(ctx, st)
-		return sharedOverview{o, !st.hid.Load()}, err
-	})
-	if err != nil {
-		return sharedOverview{}, failure{http.StatusServiceUnavailable, err}
-	}
-	return data.(sharedOverview), nil
 }
 
 func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*overviewData, error) {

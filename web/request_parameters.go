@@ -220,7 +220,7 @@ func (r *request) checkLane(receiver string) error {
 	if lane == "" {
 		return nil
 	}
-	o, err := r.concealedOverview(r.Context())
+	o, err := r.currentOverview()
 	if err != nil {
 		return err
 	}

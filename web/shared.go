@@ -24,7 +24,7 @@ type shared struct {
 	answers map[question]*sharedAnswer
 }
 
-// question identifies requests with the same answer. The zero value is the concealed overview.
+// question identifies requests with the same answer. That of an overview has no address.
 type question struct {
 	address  string
 	payloads bool // the permission of the user
@@ -93,14 +93,14 @@ func (s *shared) find(q question) (answer *sharedAnswer, isNew bool) {
 	return s.answers[q], true
 }
 
-// finish publishes an answer. A new overview removes all others, so that its links don't lead to pages that are
+// finish publishes an answer. A new overview removes the other pages, so that its links don't lead to pages that are
 // older than its counts.
 func (s *shared) finish(q question, answer *sharedAnswer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	answer.ended = time.Now()
-	if q == (question{}) {
-		maps.DeleteFunc(s.answers, func(other question, _ *sharedAnswer) bool { return other != q })
+	if q.address == "" {
+		maps.DeleteFunc(s.answers, func(other question, _ *sharedAnswer) bool { return other != q && other.payloads == q.payloads })
 	}
 	close(answer.ready)
 }
