@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"html"
 	"strings"
 	"testing"
 	"time"
@@ -68,8 +67,7 @@ func TestAPayloadKeepsItsNumbersAndItsOrder(t *testing.T) {
   "<b>": "x\":\\",
   "z": "\u00e9 </pre>"
 }`
-	shown := tags.ReplaceAllString(string(formatPayload([]byte(payload))), "")
-	if got := html.UnescapeString(shown); got != want {
+	if got := formatPayload([]byte(payload)); got != want {
 		t.Errorf("the page shows\n%s\nwant\n%s", got, want)
 	}
 }

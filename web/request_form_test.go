@@ -165,11 +165,11 @@ func TestHugePayloads(t *testing.T) {
 	deep := strings.Repeat("[", 1000) + strings.Repeat("1,", 20_000) + "1" + strings.Repeat("]", 1000)
 	long := `"` + strings.Repeat("x", 20<<20) + `"`
 	for _, payload := range []string{deep, long} {
-		if shown := len(indented(json.RawMessage(payload))); shown > 2*shownPayload {
+		if shown := len(formatPayload(json.RawMessage(payload))); shown > 2*shownPayload {
 			t.Errorf("a payload of %d bytes takes %d bytes on its page", len(payload), shown)
 		}
 	}
-	if got := indented(json.RawMessage(`{"a":[1]}`)); got != "{\n  \"a\": [\n    1\n  ]\n}" {
+	if got := formatPayload(json.RawMessage(`{"a":[1]}`)); got != "{\n  \"a\": [\n    1\n  ]\n}" {
 		t.Errorf("a small payload is shown as %s", got)
 	}
 }
