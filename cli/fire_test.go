@@ -83,10 +83,10 @@ func TestWrongLineRejectsWholeFile(t *testing.T) {
 		b := setup(t, twoReceivers)
 		good := strings.Repeat(`{"name":"order.placed","payload":{"id":1}}`+"\n", 600)
 		for i, test := range []struct{ name, line, want string }{
-			{"text", "order.placed", "this is not JSON: invalid character 'o'"},
+			{"text", "order.placed", "invalid character 'o'"},
 			{"wrong time", `{"name":"x","payload":{},"occurred_at":"noon"}`, `occurred_at "noon": write the time like`},
-			{"incomplete line", `{"name":"order.placed","payl`, "an event must be on one line"},
-			{"list", `["order.placed"]`, "an event cannot be a JSON array"},
+			{"incomplete line", `{"name":"order.placed","payl`, "one JSON object per line"},
+			{"list", `["order.placed"]`, "one JSON object per line"},
 			{"no name", `{"payload":{}}`, "name and payload are required"},
 			{"no payload", `{"name":"order.placed"}`, "name and payload are required"},
 			{"number as name", `{"name":7,"payload":{}}`, "name cannot be a JSON number"},
@@ -111,18 +111,11 @@ func TestWrongPayloadHasItsPlace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, twoReceivers)
 		for payload, want := range map[string]string{
-			`{id: 1}`:                   "'i' at column 2: put names and text into double quotes",
-			"```json\n{}\n```":          "backticks",
-			`{"a": NaN}`:                "no NaN or Infinity",
-			`{"a": -Infinity}`:          "no NaN or Infinity",
-			`{"a": Nancy}`:              "double quotes",
-			`{“id”: 1}`:                 "'“' at column 2",
-			"{\n \"secret\": 1,\n}":     "'}' at line 3, column 1: remove the comma",
-			`{"path": "C:\Users"}`:      `a backslash as \\`,
-			`{"id": 1`:                  "ends too early",
-			``:                          "it is empty",
+			`{id: 1}`:                   "near byte 2",
+			`{"id": 1`:                  "unexpected end",
+			``:                          "unexpected end",
 			"\"M\xfcller\"":             "not UTF-8",
-			strings.Repeat("[", 10_001): "the limit is 10,000 levels",
+			strings.Repeat("[", 10_001): "max depth",
 		} {
 			b.fails(1, []string{"--payload: ", want}, "fire", "order.placed", "--payload", payload)
 		}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"strings"
 	"unicode/utf8"
@@ -31,29 +30,13 @@ func ParseLine(line []byte) (Event, error) {
 	decoder := json.NewDecoder(bytes.NewReader(line))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&fields); err != nil {
-		return Event{}, explainLine(line, err)
+		return Event{}, fmt.Errorf("%.120s: write one JSON object per line, as `jq -c` does, with name and payload, and optionally "+
+			"version, headers, dedupe_key, occurred_at and correlation_id", strings.TrimPrefix(err.Error(), "json: "))
 	}
 	if rest := bytes.TrimSpace(line[decoder.InputOffset():]); len(rest) > 0 {
 		return Event{}, fmt.Errorf("%.1q follows the event: write one event per line, without a comma", rest)
 	}
 	return fields.event()
-}
-
-func explainLine(line []byte, err error) error {
-	if wrong, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return explainJSON("this", line, wrong)
-	}
-	if bytes.HasPrefix(line, []byte("[")) {
-		return errors.New("an event cannot be a JSON array: write one event per line, as `jq -c '.[]'` does")
-	}
-	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the JSON object is not complete: an event must be on one line, as `jq -c .` writes it")
-	}
-	if _, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf(`an event cannot be a JSON %s: write {"name": …, "payload": …}`, jsonKind(line))
-	}
-	return fmt.Errorf("%.80s: use name, payload, version, headers, dedupe_key, occurred_at and correlation_id",
-		strings.TrimPrefix(err.Error(), "json: "))
 }
 
 func (f *lineFields) event() (event Event, err error) {
@@ -161,68 +144,13 @@ func jsonKind(value []byte) string {
 	return "number"
 }
 
-// CheckPayload explains why a payload is not JSON. source names it in the error.
+// CheckPayload refuses a payload that is not JSON. source names it in the error.
 func CheckPayload(source string, payload []byte) error {
 	if !utf8.Valid(payload) {
 		return fmt.Errorf("%s: the payload is not UTF-8: convert it, or give a UTF-16 file as @FILE", source)
 	}
 	if wrong, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(payload, &struct{}{})); ok {
-		return fmt.Errorf("%s: %w", source, explainJSON("the payload", payload, wrong))
+		return fmt.Errorf("%s: the payload is not JSON: %w: correct it near byte %d", source, wrong, wrong.Offset)
 	}
 	return nil
-}
-
-// explainJSON gives the place of a mistake. It quotes one character, because payloads are private.
-func explainJSON(what string, text []byte, wrong *json.SyntaxError) error {
-	switch {
-	case len(bytes.TrimSpace(text)) == 0:
-		return fmt.Errorf("%s is not JSON: it is empty: write {}", what)
-	case strings.Contains(wrong.Error(), "exceeded max depth"):
-		return fmt.Errorf("%s is nested too deeply: the limit is 10,000 levels", what)
-	case strings.Contains(wrong.Error(), "unexpected end"):
-		return fmt.Errorf("%s is not JSON: it ends too early: close every quote and bracket", what)
-	}
-	at := max(0, wrong.Offset-firstOffset())
-	for at > 0 && at < int64(len(text)) && !utf8.RuneStart(text[at]) { // Go 1.27 points to the character's last byte
-		at--
-	}
-	before := text[:at]
-	letter, _ := utf8.DecodeRune(text[len(before):])
-	place := fmt.Sprintf("column %d", utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])+1)
-	if lines := bytes.Count(before, []byte("\n")); lines > 0 {
-		place = fmt.Sprintf("line %d, %s", lines+1, place)
-	}
-	return fmt.Errorf("%s is not JSON: invalid character %q at %s: %s",
-		what, letter, place, jsonAdvice(before, text[len(before):], wrong.Error()))
-}
-
-// firstOffset returns the Offset of a mistake in the first byte. It is 1, but 0 with GOEXPERIMENT=jsonv2.
-func firstOffset() int64 {
-	wrong, _ := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte("?"), new(any)))
-	return wrong.Offset
-}
-
-// jsonAdvice says how to correct the usual mistakes. cause is the text of package json.
-func jsonAdvice(before, rest []byte, cause string) string {
-	switch letter, _ := utf8.DecodeRune(rest); {
-	case strings.Contains(cause, "in string"):
-		return `in text, write a line break as \n, a tab as \t and a backslash as \\`
-	case (letter == '}' || letter == ']') && bytes.HasSuffix(bytes.TrimSpace(before), []byte(",")):
-		return "remove the comma before it"
-	case letter == '\ufeff':
-		return "remove the byte order mark, which only the beginning of a file may have"
-	case letter == '#' || letter == '/':
-		return "JSON has no comments, and text needs double quotes"
-	case bytes.HasPrefix(rest, []byte("NaN")) || bytes.HasPrefix(rest, []byte("Infinity")): // Python writes them
-		return "JSON has no NaN or Infinity: write null"
-	case letter == '`':
-		return "remove the backticks of Markdown"
-	case strings.Contains(cause, "after top-level"):
-		return "write only one value"
-	case strings.Contains(cause, "in numeric"):
-		return "write numbers like -0.5"
-	case strings.Contains(cause, " after "):
-		return "check the commas, colons and quotes before it"
-	}
-	return `put names and text into double quotes, as in {"id": "a"}; true, false and null need none`
 }

@@ -34,7 +34,7 @@ func TestFieldsOfALine(t *testing.T) {
 		`"headers":{"\ud800":""}`:    `the name of a header has \ud800`,
 		`"headers":{"a":["b"]}`:      `header "a" cannot be a JSON array`,
 		`"headers":"a=b"`:            "headers cannot be a JSON string",
-		``:                           "invalid character '}' at column 25: remove the comma",
+		``:                           "invalid character '}'",
 	} {
 		event, err := ParseLine([]byte(`{"name":"é","payload":1,` + field + `}`))
 		got := fmt.Sprintf("at %s version %d key %s %v", event.OccurredAt.Format(time.RFC3339), event.Version, event.DedupeKey, event.Headers)
@@ -43,24 +43,6 @@ func TestFieldsOfALine(t *testing.T) {
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: %s\nwant %s", field, got, want)
-		}
-	}
-}
-
-func TestPlaceOfAMistakeInAPayload(t *testing.T) {
-	t.Parallel()
-	for payload, want := range map[string]string{
-		`x`:           "'x' at column 1",
-		`{“id”: 1}`:   "'“' at column 2",
-		"\ufeff{}":    "remove the byte order mark",
-		"[\n1,\n]":    "']' at line 3, column 1: remove the comma",
-		`[-Infinity]`: "no NaN or Infinity",
-		`"C:\Users"`:  `a backslash as \\`,
-		`{} {}`:       "'{' at column 4: write only one value",
-		`[1`:          "ends too early",
-	} {
-		if err := CheckPayload("f", []byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v\nwant %s", payload, err, want)
 		}
 	}
 }
