@@ -118,7 +118,7 @@ func (a *app) fireFile(cmd *cobra.Command, f *fireFlags) error {
 	defer in.close()
 	file := fire.File{
 		In: in.Reader, Name: in.name, MaxLine: f.maxMiB << 20, Defaults: f.event,
-		Terminal: progressOutput(cmd), Logger: a.log,
+		Logger: a.log,
 	}
 	events, err := file.Check(cmd.Context())
 	if err != nil {
@@ -148,7 +148,7 @@ func (a *app) fire(cmd *cobra.Command, events *fire.Events, group fire.Batch) er
 	if undeclared && len(subscribed) == 0 {
 		return errNoReceivers
 	}
-	written, err := events.Write(cmd.Context(), st, subscribed, group, progressOutput(cmd))
+	written, err := events.Write(cmd.Context(), st, subscribed, group)
 	fired := plural(events.Total, "event", "events")
 	if errors.Is(err, waybill.ErrDuplicate) {
 		return fmt.Errorf("nothing was written: %w", err)
@@ -166,14 +166,6 @@ func (a *app) fire(cmd *cobra.Command, events *fire.Events, group fire.Batch) er
 		fired += fmt.Sprintf(", as batch %d", written.Batch)
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "fired", fired)
-	return nil
-}
-
-// progressOutput returns standard error if that is a terminal, or else nil.
-func progressOutput(cmd *cobra.Command) io.Writer {
-	if isTerminal(cmd.ErrOrStderr()) {
-		return cmd.ErrOrStderr()
-	}
 	return nil
 }
 

@@ -73,10 +73,9 @@ func (e *Events) Close() { e.close() }
 // File is an input with one event in each line.
 type File struct {
 	In       io.Reader
-	Name     string    // for errors
-	MaxLine  int       // in bytes
-	Defaults Event     // for what a line leaves out
-	Terminal io.Writer // shows the progress; can be nil
+	Name     string // for errors
+	MaxLine  int    // in bytes
+	Defaults Event  // for what a line leaves out
 	Logger   *slog.Logger
 }
 
@@ -94,11 +93,8 @@ func (f File) Check(ctx context.Context) (*Events, error) {
 }
 
 func (f File) count(ctx context.Context, in io.Reader) (total int, err error) {
-	progress := &progress{out: f.Terminal, verb: "checked"}
-	defer progress.clear()
 	err = f.eachEvent(in, func(event Event) error {
 		total++
-		progress.add(event.size)
 		return cmp.Or(ctx.Err(), event.Check())
 	})
 	if err == nil && total == 0 {
