@@ -118,7 +118,7 @@ bridge: there is no event 99: correct the id; by default, events are deleted 30 
 exit status 1
 $ bridge replay --receiver audit 1
 replayed: 0
-event 1: delivery 11: Not delivered to audit yet: no relay is running for the lane default
+` + replaySkips + `
 $ bridge replay --receiver crm
 replayed: 0
 $ bridge replay --receiver cmr

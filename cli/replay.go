@@ -8,7 +8,6 @@ import (
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/words"
-	"github.com/waybill-go/waybill/ops"
 )
 
 func (a *app) replayCommand() *cobra.Command {
@@ -93,19 +92,11 @@ func replay(cmd *cobra.Command, r *action, asked *console.Change) error {
 	if err != nil {
 		return err
 	}
-	for _, receiver := range asked.Receivers {
-		why := func(id int64) (string, error) { return ops.NotReplayed(cmd.Context(), asked.Store, receiver, id) }
-		if err := explainIDs(cmd, "event", asked.Events, changed, why); err != nil {
-			return err
-		}
-	}
-	if changed > 0 || asked.Receivers != nil || did.Note != "" {
-		return nil
-	}
-	if !asked.Reopen {
-		fmt.Fprintln(cmd.OutOrStdout(), "add --reopen to send finished deliveries again")
-	} else if asked.Events != nil {
-		fmt.Fprintln(cmd.OutOrStdout(), "add --receiver to see the reason for each event")
+	if changed < len(asked.Events) || (changed == 0 && asked.Receivers == nil && did.Note == "") {
+		fmt.Fprintln(cmd.ErrOrStderr(), replaySkips)
 	}
 	return nil
 }
+
+const replaySkips = "a replay skips an event if the receiver doesn't listen for it or has no target for it, if it was suppressed, " +
+	"if its payload is deleted, or if it already has a delivery; --reopen sends finished deliveries again"

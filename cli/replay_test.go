@@ -16,7 +16,7 @@ func TestReplayReopens(t *testing.T) {
 		b.fails(1, []string{"delivery 1 does not match"}, "retry", "--wait", "1", "--receiver", "mail")
 		b.session(`$ bridge replay --all-receivers
 replayed: 0
-add --reopen to send finished deliveries again
+` + replaySkips + `
 $ bridge cancel --event 1,2
 cancelled: 2
 to undo this: bridge retry --undo CANCEL

@@ -138,7 +138,6 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 				{ops.DueTimes, text, 1},
 				{ops.Backoffs, text, text},
 				{ops.Paused, text},
-				{ops.NotReplayed, text, int64(1)},
 				{ops.Replay, "crm", store.EventFilter{Name: text}, action},
 				{ops.Replay, "crm", store.EventFilter{CorrelationID: text}, action},
 				{ops.Pause, store.PauseRequest{Lane: "default", By: text, Reason: text, Cause: text}},

@@ -361,9 +361,6 @@ func TestLargeEventShowsEverything(t *testing.T) {
 		equal(b, "deliveries", len(event.Deliveries), 301)
 		equal(b, "effects", len(event.Effects), 150)
 		equal(b, "status of the oldest", event.Deliveries[0].Status, waybill.Failed)
-		why, err := ops.NotReplayed(ctx, b, "crm", id)
-		b.must(err)
-		contains(b.T, why, "delivery 1:", "connection refused")
 	})
 }
 
