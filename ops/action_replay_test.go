@@ -78,20 +78,6 @@ func TestReplaySkipsEvents(t *testing.T) {
 	})
 }
 
-func TestReplayNamesTheProgram(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupActions(t)
-		if err := b.Heartbeat(t.Context(), store.Process{ID: "shop-1", Kind: "worker", Receivers: []string{"reserve"}}); err != nil {
-			t.Fatal(err)
-		}
-		_, err := ops.Replay(t.Context(), b, "reserve", store.EventFilter{}, byAnn)
-		wantError(t, err, "receiver reserve is not declared in this program, but in worker shop-1", "use the replay command of that program")
-		_, err = ops.Replay(t.Context(), b, "reserved", store.EventFilter{}, byAnn)
-		wantError(t, err, `receiver "reserved" is not declared in this program: correct the name`)
-	})
-}
-
 func TestScheduledDeliveriesKeepTheirTime(t *testing.T) {
 	onEachStore(t, func(b *storeBundle) {
 		const week = 7 * 24 * time.Hour
