@@ -233,8 +233,6 @@ receiver crm is resumed
 		b.succeeds("relay", "--once")
 		b.session(`$ bridge resume --receiver crm
 receiver crm was not paused
-2 deliveries to crm are waiting for their next attempt
-next: bridge retry --now --status pending --receiver crm
 $ bridge retry --now 1 99
 retried: 1
 bridge: there is no delivery 99: correct the id; by default, events are deleted 30 days after their last delivery has finished

@@ -178,7 +178,7 @@ func TestTextsHideTheKeyOfAQueue(t *testing.T) {
 		if _, err := st.Ack(t.Context(), []store.Ack{backoff}); err != nil {
 			t.Fatal(err)
 		}
-		b.prints("1 task in queue bulk is waiting", "resume", "bulk")
+		b.prints("queue bulk was not paused", "resume", "bulk")
 		for _, line := range []string{
 			"status", "running", "limit bulk", "list --queue bluk", "resume --queue bluk", "resume default --queue bulk",
 			"limit --queue bluk", "pause bulk --key acme --reason test",

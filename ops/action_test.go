@@ -165,24 +165,6 @@ func TestPause(t *testing.T) {
 	}
 }
 
-func TestBackoffs(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupActions(t)
-		b.fire(3)
-		b.end("crm", store.Ack{Status: waybill.Pending, Deferred: true, Wait: time.Hour, Error: "429"})
-		b.fire(1)
-		for _, target := range [][2]string{{"", "crm"}, {"crm-lane", ""}} {
-			waiting, err := ops.Backoffs(t.Context(), b, target[0], target[1])
-			if err != nil || len(waiting) != 1 || waiting[0].Receiver != "crm" || waiting[0].Rows != 3 {
-				t.Errorf("backoffs of %v = %+v, %v; want 3 of crm", target, waiting, err)
-			}
-		}
-		waiting, err := ops.Backoffs(t.Context(), b, "mail-lane", "")
-		equal(t, "backoffs of mail", []any{len(waiting), err}, []any{0, nil})
-	})
-}
-
 func TestPauseOfAFormerKeyWithoutDeclarations(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

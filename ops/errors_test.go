@@ -136,7 +136,6 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 				{ops.Limits, text},
 				{console.LaneOrReceiver, text},
 				{ops.DueTimes, text, 1},
-				{ops.Backoffs, text, text},
 				{ops.Paused, text},
 				{ops.Replay, "crm", store.EventFilter{Name: text}, action},
 				{ops.Replay, "crm", store.EventFilter{CorrelationID: text}, action},

@@ -79,9 +79,6 @@ func TestFiguresAreExactWithDueRetries(t *testing.T) {
 		equal(b, "types", got.TaskTypes, []ops.TaskType{
 			{Type: "mail", Scheduled: 250, Retrying: 2, Failed: 3}, {Type: "resize", Waiting: 7, Retrying: 114},
 		})
-		backoffs, err := ops.Backoffs(b.Context(), b, "", key)
-		b.must(err)
-		equal(b, "deliveries in a backoff", backoffs[0].Rows, int64(2))
 	})
 }
 

@@ -258,7 +258,7 @@ var commitsAlone = map[string]func(s *shop) step{
 // notWrites matches the other calls with a context.
 var notWrites = regexp.MustCompile(`^(` + strings.Join([]string{
 	// These only read, or look into the context.
-	`ops\.(Backoffs|BatchErrors|Batches|Delivery|DueTimes|Errors\w*|Event|Failed\w+|Find\w+|InspectBatch|Lanes|LastSuccesses|Leftovers)`,
+	`ops\.(BatchErrors|Batches|Delivery|DueTimes|Errors\w*|Event|Failed\w+|Find\w+|InspectBatch|Lanes|LastSuccesses|Leftovers)`,
 	`ops\.(Limits|List\w*|Measure\w*|Oldest|Paused|RelayRuns|Report\.Running|Reported|Running|Schedules|Status|Subscriptions)`,
 	`batch\.Failures`, `schedule\.Get`, `\w+\.\w*From`, `\w+\.(\w+\.)?Check`,
 	`waybill\.(Except|Registry\.Plan|Suppress|WithCorrelation|WithTx)`,
