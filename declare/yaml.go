@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -15,13 +14,9 @@ import (
 
 // parse returns the root of the file's only document, or nil for an empty file.
 func (f *file) parse(data []byte) *yaml.Node {
-	if before, _, found := bytes.Cut(data, []byte("\n\ufeff")); found { // the parser would take it for part of a name
-		f.fail(bytes.Count(before, []byte("\n"))+2, "the line begins with a byte order mark, as after joining files: remove it")
-		return nil
-	}
 	loader, err := yaml.NewLoader(bytes.NewReader(data))
 	if err != nil {
-		f.failParse(err, data)
+		f.failParse(err)
 		return nil
 	}
 	var root *yaml.Node
@@ -31,7 +26,7 @@ func (f *file) parse(data []byte) *yaml.Node {
 		case errors.Is(err, io.EOF):
 			return root
 		case err != nil:
-			f.failParse(err, data)
+			f.failParse(err)
 			return nil
 		case len(document.Content) == 0 || isNull(resolve(document.Content[0])): // templates leave empty documents
 		case root != nil:
@@ -43,66 +38,13 @@ func (f *file) parse(data []byte) *yaml.Node {
 	}
 }
 
-func (f *file) failParse(err error, data []byte) {
-	var wrong *yaml.LoadError
-	if !errors.As(err, &wrong) {
-		f.fail(1, "this is not YAML: %v", err)
-		return
+func (f *file) failParse(err error) {
+	line, text := 1, err.Error()
+	if wrong, ok := errors.AsType[*yaml.LoadError](err); ok {
+		line, text = max(wrong.Mark.Line, 1), strings.TrimSpace(wrong.Message+" "+wrong.ContextMsg)
 	}
-	if line, cause := likelyCause(data, wrong.Mark.Line); cause != "" {
-		f.fail(line, "this is not YAML: %s", cause)
-		return
-	}
-	text := wrong.Message
-	if wrong.ContextMsg != "" {
-		text += " " + wrong.ContextMsg
-	}
-	if strings.Contains(wrong.ContextMsg, "alias") {
-		text += ": put a value that begins with * into quotes, as in event: '*' or cron: '*/5 * * * *'"
-	}
-	f.fail(max(wrong.Mark.Line, 1), "this is not YAML: %s", text)
-}
-
-// causes are mistakes that the parser's errors do not name.
-var causes = []struct {
-	line *regexp.Regexp
-	text string
-}{
-	{regexp.MustCompile(`^ *\t\s*[^\s#]`), "the line begins with a tab: indent with spaces"},
-	{regexp.MustCompile(`^[-\w :]*\x{A0}`), noBreakSpace},
-	{regexp.MustCompile("^```"), "the line is Markdown: remove it"},
-	{
-		regexp.MustCompile(`^` + closedQuotes + `(: +|[,\[] *)@`),
-		"put a value that begins with @ into quotes, as in cron: '@daily'",
-	},
-	{
-		regexp.MustCompile(`^` + closedQuotes + ` [{\[]` + closedQuotes + `\$\{`),
-		"between braces or brackets, a value with ${NAME} needs quotes",
-	},
-}
-
-const noBreakSpace = "the line has a no-break space: replace it with a plain one"
-
-// noBreakBeforeValue matches a line that the parser takes for the start of a text, so it can fail many lines later.
-var noBreakBeforeValue = regexp.MustCompile(`^[- ]*([\w-]+:)?\x{A0}`)
-
-// closedQuotes matches a part of a line that does not end inside quotes or a comment.
-const closedQuotes = `([^'"#]|'[^']*'|"[^"]*")*`
-
-// likelyCause also looks at the line before the failed one, because the parser can notice a mistake late.
-func likelyCause(data []byte, failed int) (number int, text string) {
-	for line := range bytes.Lines(data) {
-		number++
-		if number <= failed && noBreakBeforeValue.Match(line) {
-			return number, noBreakSpace
-		}
-		for _, cause := range causes {
-			if (number == failed || number == failed-1) && cause.line.Match(line) {
-				return number, cause.text
-			}
-		}
-	}
-	return 0, ""
+	f.fail(line, "this is not YAML: %s: indent with plain spaces, and quote values that begin with * or @, "+
+		"or have ${NAME} between braces", text)
 }
 
 // resolve returns the node that an alias refers to.
