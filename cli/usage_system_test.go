@@ -49,7 +49,7 @@ func TestFailures(t *testing.T) {
 		{"unknown lane to pause", []string{"pause", "nowhere", "--reason", "x"}, []string{`there is no lane "nowhere"`}},
 		{"pause without a reason", []string{"pause", "mail"}, []string{"the reason is missing"}},
 		{"missing receivers", []string{"run", "--receivers", filepath.Join(b.folder, "none.yaml")}, []string{"read receivers: ", "none.yaml"}},
-		{"mistake in the receivers", []string{"run", "--receivers", broken}, []string{broken + `:2: receiver "a": leese: unknown field: did you mean lease?`}},
+		{"mistake in the receivers", []string{"run", "--receivers", broken}, []string{broken + `:2: receiver "a": leese: unknown field: use one of key, `}},
 		{"missing file of events", []string{"fire", "--file", filepath.Join(b.folder, "none.jsonl")}, []string{"none.jsonl", "correct the path"}},
 		{"payload is not JSON", []string{"fire", "order.placed", "--payload", "{id:1}"}, []string{"the payload is not JSON"}},
 		{"event name is a wildcard", []string{"fire", "*", "--payload", "{}"}, []string{"means every event"}},

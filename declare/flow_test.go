@@ -106,7 +106,7 @@ func TestMistakesInAFlow(t *testing.T) {
 	for text, want := range map[string]string{
 		"true":                                    "5: flow: this has no fields: write {by:",
 		"{}":                                      "5: flow: this has no fields",
-		"{by: id, orderd: true}":                  "5: flow.orderd: unknown field: did you mean ordered?",
+		"{by: id, orderd: true}":                  "5: flow.orderd: unknown field: use one of by, ordered",
 		"{by: [a, b]}":                            "5: flow.by: this is a list",
 		"{by: ''}":                                `5: flow.by: "" is not a path`,
 		"{by: $.id}":                              "5: flow.by: $.id is not a path",

@@ -52,13 +52,13 @@ lanes:
 	if err == nil {
 		t.Fatal("the file is accepted")
 	}
-	want := `r.yaml:4: receiver "one": leese: unknown field: did you mean lease?
+	want := `r.yaml:4: receiver "one": leese: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, expires_after, subscribe, on_failure, flow, http, exec, renamed_from
 r.yaml:5: receiver "one": lease: 60: the unit is missing: add s, m, h or d, as in 30s
 r.yaml:6: receiver "one": lane: use at most 100 lower-case letters and digits, with single - or _ between them
 r.yaml:7: receiver "one": max_attempts: none: write a whole number, like 20 or 10,000
 r.yaml:12: receiver "two": event: line 11 has the same field: remove one
 r.yaml:14: receiver "two": http.url: this field is missing: name the destination
-r.yaml:14: receiver "two": http.urL: unknown field: did you mean url?
+r.yaml:14: receiver "two": http.urL: unknown field: use one of url, method, headers, sign, forward_headers, wait_while_down
 r.yaml:15: receiver "two": http.headers.Authorization: the environment variable WAYBILL_DECLARE_NONE is not set or empty: set it for this process
 r.yaml:16: receiver 3: key: this field is missing: name the receiver
 r.yaml:18: receiver "one": key: line 2 has the same key: every receiver needs its own
@@ -67,10 +67,10 @@ r.yaml:24: receiver "four": exec.command: item 2 is not a single value
 r.yaml:24: receiver "four": exec.command: item 3 is not a single value
 r.yaml:25: receiver "four": exec.permanent_exit: none is not an exit code of a failure: use 1 to 255
 r.yaml:26: receiver "five": http: this field is missing: give a URL, or a command in exec
-r.yaml:28: receiver "five": ecec: unknown field: did you mean exec?
+r.yaml:28: receiver "five": ecec: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, expires_after, subscribe, on_failure, flow, http, exec, renamed_from
 r.yaml:30: lanes: Not A Lane: use at most 100 lower-case letters and digits, with single - or _ between them
 r.yaml:31: lane "mail": in_relay: maybe: write true or false
-r.yaml:31: lane "mail": queue_leese: unknown field: did you mean queue_lease?
+r.yaml:31: lane "mail": queue_leese: unknown field: use one of queue, queue_lease, in_relay
 r.yaml:32: lanes: none: this field has no value: add one, or remove the field
 r.yaml:33: lane "text": this has no fields: write each as name: value`
 	got := strings.Split(err.Error(), "\n")
@@ -135,11 +135,8 @@ func TestMistakes(t *testing.T) {
 		{"backoff maximum below base", receiver("  backoff:\n    base: 1m\n    max: 1s\n"), `r.yaml:5: receiver "a": backoff: backoff maximum 1s is below the base 1m0s`},
 		{"reserved failure event", receiver("  on_failure: waybill.action\n"), `on_failure: the failure event "waybill.action" has a name that is reserved`},
 		{"unknown field without a similar one", receiver("  colour: [sh]\n"), `colour: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, expires_after, subscribe, on_failure, flow, http, exec`},
-		{"unknown field of the backoff", receiver("  backoff:\n    bass: 1m\n"), `r.yaml:6: receiver "a": backoff.bass: unknown field: did you mean base?`},
-		{"field of http beside it", receiver("  wait_while_down: true\n"), `wait_while_down: unknown field: it only works inside http, as in http: {url: `},
-		{"field of exec beside it", "receivers: [{key: a, event: x, exec: [sh], permanent_exit: [65]}]", `permanent_exit: unknown field: it only works inside exec, as in exec: {command: `},
-		{"field of flow beside it", receiver("  skip_failed: true\n"), `skip_failed: unknown field: put it into flow`},
-		{"hyphen instead of underscore", receiver("  max-attempts: 3\n"), `max-attempts: unknown field: did you mean max_attempts?`},
+		{"unknown field of the backoff", receiver("  backoff:\n    bass: 1m\n"), `r.yaml:6: receiver "a": backoff.bass: unknown field: use one of base, max`},
+		{"field of http beside it", receiver("  wait_while_down: true\n"), `wait_while_down: unknown field: use one of key, `},
 		{"method", "receivers:\n- key: a\n  event: x\n  http:\n    url: http://sink.example\n    method: GET\n", `r.yaml:6: receiver "a": http.method: `},
 		{"reserved header", "receivers:\n- key: a\n  event: x\n  http:\n    url: http://sink.example\n    headers:\n      Waybill-Event: x\n", `r.yaml:6: receiver "a": http.headers: `},
 		{"reserved variable", "receivers:\n- key: a\n  event: x\n  exec:\n    command: [sh]\n    env: {WAYBILL_EVENT: y}\n", `r.yaml:6: receiver "a": exec.env: `},
@@ -241,41 +238,12 @@ func TestMistakesInRenamesAndEvents(t *testing.T) {
 		"- {key: b, renamed_from: b, event: x, exec: [run]}":        "line 3 also has the key b",
 		"- {key: b, renamed_from: [''], event: x, exec: [run]}":     "a key is empty",
 		"events: {x: {delete: true}}":                               "use succeeded or settled",
-		"events: {x: {delet: settled}}":                             "did you mean delete?",
+		"events: {x: {delet: settled}}":                             "use one of keep, delete",
 		"events: {order.*: {delete: settled}}":                      "name each event",
 	} {
 		reg, err := load(t, first+rest)
 		if err == nil || !strings.Contains(err.Error(), want) || len(reg.Receivers("")) > 0 {
 			t.Errorf("%s: got %v, want %q and no receivers", rest, err, want)
-		}
-	}
-}
-
-func TestWordsOfTheOutputAndOfOtherToolsGetTheirRemedy(t *testing.T) {
-	t.Parallel()
-	const receiver, schedule = "receivers:\n- event: x\n  exec: [sh]\n  ", "schedules:\n- event: x\n  "
-	const zone = "put the zone into cron, as in cron: 'CRON_TZ=Europe/Berlin 0 6 * * *'"
-	for text, want := range map[string]string{
-		receiver + "name: a":                               "name: unknown field: did you mean key?",
-		receiver + "receiver: a":                           "receiver: unknown field: did you mean key?",
-		receiver + "key: a\n  queue: b":                    "queue: unknown field: did you mean lane?",
-		receiver + "key: a\n  attempts: 3":                 "did you mean max_attempts?",
-		receiver + "key: a\n  url: http://sink.example":    "did you mean http?",
-		receiver + "key: a\n  command: [sh]":               "did you mean exec?",
-		receiver + "key: a\n  rate: 1/s":                   "as in flow: {limit: {rate: 20/s",
-		receiver + "key: a\n  ordered: true":               "as in flow: {by: customer.id, ordered: true}",
-		receiver + "key: a\n  flow: {key: id}":             "did you mean by?",
-		receiver + "key: a\n  flow: {concurrency: 1}":      "as in flow: {limit: {",
-		schedule + "key: a\n  every: 1h":                   "did you mean name?",
-		schedule + "name: a\n  spec: '@daily'":             "did you mean cron?",
-		schedule + "name: a\n  interval: 1h":               "did you mean every?",
-		schedule + "name: a\n  every: 1h\n  timezone: UTC": zone,
-		schedule + "name: a\n  every: 1h\n  timeZone: UTC": zone,
-		schedule + "name: a\n  every: 1h\n  tz: UTC":       zone,
-		"lanes: {mail: {lease: 5m}}":                       "did you mean queue_lease?",
-	} {
-		if _, err := load(t, text); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s\ngot %v\nwant %s", text, err, want)
 		}
 	}
 }

@@ -101,7 +101,7 @@ r.yaml:4: schedule "a": event: this is a pattern: name one event
 r.yaml:5: schedule "a": name: line 2 has the same name: every schedule needs its own
 r.yaml:6: schedule "a": every: an interval of 500ms is not allowed: use whole seconds, and at least 1s
 r.yaml:7: schedule "a": event: the event name " x" begins or ends with white space
-r.yaml:8: schedule "a": paylod: unknown field: did you mean payload?
+r.yaml:8: schedule "a": paylod: unknown field: use one of name, cron, every, event, version, payload
 r.yaml:9: schedule 3: name: this field is missing: name the schedule
 r.yaml:11: schedule 3: every: a schedule has cron or every: remove one of them
 r.yaml:12: schedule 3: version: version 3000000000 is not between 1 and 2147483647

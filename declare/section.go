@@ -1,7 +1,6 @@
 package declare
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -151,49 +150,10 @@ func (s *section) failWith(name string, err error) {
 // finish reports unknown fields.
 func (s *section) finish() {
 	for _, name := range s.names {
-		if slices.Contains(s.known, name) || s.hasEnough() {
-			continue
-		}
-		s.fail(name, "unknown field: %s", remedyFor(name, s.known))
-	}
-}
-
-// otherWords are the words that the output, the Go API or other tools have for a field. Spelling does not find them.
-var otherWords = []struct{ field, words, remedy string }{
-	{"key", "name id receiver", ""},
-	{"name", "key id schedule", ""},
-	{"lane", "queue", ""},
-	{"max_attempts", "attempts retries max_retry max_retries", ""},
-	{"http", "url webhook", ""},
-	{"exec", "command run", ""},
-	{"by", "key target", ""},
-	{"queue_lease", "lease", ""},
-	{"every", "interval", ""},
-	{"cron", "spec when", ""},
-	{"cron", "timezone time_zone tz cron_tz zone location",
-		"put the zone into cron, as in cron: 'CRON_TZ=Europe/Berlin 0 6 * * *'"},
-	{"http", "method headers forward_headers sign wait_while_down",
-		"it only works inside http, as in http: {url: 'https://crm.example', method: PUT}"},
-	{"exec", "dir env defer_for permanent_exit",
-		"it only works inside exec, as in exec: {command: [upload], dir: /srv}"},
-	{"flow", "by ordered order latest skip_failed shared_rate", "put it into flow, as in flow: {by: customer.id, ordered: true}"},
-	{"flow", "rate burst concurrency limit per_key", limitRemedy},
-	{"per_key", "rate burst concurrency", limitRemedy},
-}
-
-const limitRemedy = "put it into limit or per_key, as in flow: {limit: {rate: 20/s, concurrency: 5}}"
-
-// remedyFor says what to write instead of an unknown field.
-func remedyFor(name string, known []string) string {
-	for _, other := range otherWords {
-		if slices.Contains(known, other.field) && slices.Contains(strings.Fields(other.words), strings.ToLower(name)) {
-			return cmp.Or(other.remedy, "did you mean "+other.field+"?")
+		if !slices.Contains(s.known, name) {
+			s.fail(name, "unknown field: use one of %s", strings.Join(s.known, ", "))
 		}
 	}
-	if similar := nearest(name, known); similar != "" {
-		return "did you mean " + similar + "?"
-	}
-	return "use one of " + strings.Join(known, ", ")
 }
 
 // scalar returns the text of a field as it is in the file.

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
-
-	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 // parse returns the root of the file's only document, or nil for an empty file.
@@ -70,23 +68,6 @@ func valuesOf(node *yaml.Node) string {
 }
 
 func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.ShortTag() == "!!null" }
-
-// nearest returns the known name that is most similar to a misspelled one, or "".
-func nearest(name string, known []string) string {
-	name = strings.ReplaceAll(strings.ToLower(name), "-", "_")
-	if len(name) > 40 {
-		return ""
-	}
-	best := ""
-	least := len(name)
-	for _, candidate := range known {
-		distance := parse.Distance(name, candidate)
-		if distance < least && distance <= max(2, len(candidate)/3) {
-			best, least = candidate, distance
-		}
-	}
-	return best
-}
 
 const (
 	// maxMarks limits the memory of the YAML parser, which needs about 400 bytes for each mark.
