@@ -76,11 +76,7 @@ func (s *section) merge() {
 			s.fail(key, "this has no fields: refer to an anchor, as in <<: *defaults")
 			continue
 		}
-		from := s.mergeSource(source)
-		if from == nil {
-			s.fail(key, "the anchor contains itself: refer to another one")
-			continue
-		}
+		from := s.section(source, s.path) // parseWithinLimits has refused an anchor that contains itself
 		for _, name := range from.names {
 			if _, has := s.fields[name]; !has {
 				s.fields[name] = from.fields[name]
@@ -88,18 +84,6 @@ func (s *section) merge() {
 			}
 		}
 	}
-}
-
-// mergeSource reads each mapping only once. It returns nil while that mapping is being read.
-func (s *section) mergeSource(node *yaml.Node) *section {
-	if s.sources == nil {
-		s.sources = map[*yaml.Node]*section{}
-	}
-	if _, seen := s.sources[node]; !seen {
-		s.sources[node] = nil
-		s.sources[node] = s.section(node, s.path)
-	}
-	return s.sources[node]
 }
 
 // maxKnown is more than the fields of any section. Only lanes, headers and variables have more

@@ -69,47 +69,20 @@ func valuesOf(node *yaml.Node) string {
 
 func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.ShortTag() == "!!null" }
 
+// These limit a file in which each alias is replaced by its value.
 const (
-	// maxMarks limits the memory of the YAML parser, which needs about 400 bytes for each mark.
-	maxMarks = 200_000
-	// These limit a file in which each alias is replaced by its value.
 	maxValues   = 1_000_000
 	maxExpanded = 64 << 20
-
-	maxMistakes = 100
 )
-
-// hasEnough reports whether further mistakes are left out.
-func (f *file) hasEnough() bool { return len(f.mistakes) > maxMistakes }
 
 // parseWithinLimits is parse for a file that may be too large. Then it returns nil.
 func (f *file) parseWithinLimits(data []byte) *yaml.Node {
-	marks, number := 0, 0
-	for line := range bytes.Lines(data) {
-		number++
-		marks += marksIn(line)
-		if marks > maxMarks {
-			f.fail(number, "the file has more than %d fields and items: split it, and repeat --receivers", maxMarks)
-			return nil
-		}
-	}
 	root := f.parse(data)
 	size := &expansion{file: f, open: map[*yaml.Node]bool{}}
 	if root == nil || !size.add(root, 0) {
 		return nil
 	}
 	return root
-}
-
-// marksIn counts the characters that can begin a field or an item.
-func marksIn(line []byte) (marks int) {
-	for i, c := range line {
-		beforeSpace := i+1 == len(line) || line[i+1] <= ' '
-		if c == ',' || c == '[' || c == '{' || (beforeSpace && (c == ':' || c == '-' || c == '?')) {
-			marks++
-		}
-	}
-	return marks
 }
 
 // expansion is the size of a file with the values of its aliases. The file's own size does not bound it:
