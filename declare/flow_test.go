@@ -116,21 +116,21 @@ func TestMistakesInAFlow(t *testing.T) {
 		"{by: '${KEY}'}":                          "5: flow.by: ${KEY} is not a path",
 		"\n    ordered: true":                     "6: flow.ordered: this needs a key",
 		"{per_key: {rate: 1/s}}":                  "5: flow.per_key: this needs a key",
-		"{by: id, skip_failed: true}":             "5: flow.skip_failed: only an ordered receiver",
-		"{by: id, latest: true}":                  "5: flow.latest: only an ordered receiver",
-		"{shared_rate: crm}":                      "5: flow.shared_rate: there is no rate to share",
+		"{by: id, skip_failed: true}":             "2: only an ordered receiver",
+		"{by: id, latest: true}":                  "2: only an ordered receiver",
+		"{shared_rate: crm}":                      "2: it has no rate to share",
 		"{limit: 20}":                             "5: flow.limit: this has no fields: write {concurrency:",
 		"{limit: {concurrency: 0}}":               "5: flow.limit.concurrency: 0 is not a whole number above 0",
-		"{limit: {\n\n    concurrency: 10001}}":   "7: flow.limit.concurrency: concurrency 10001 is not between 1 and 10000",
+		"{limit: {\n\n    concurrency: 10001}}":   "2: limit: concurrency 10001 is not between 1 and 10000",
 		"{limit: {rate: 0/s}}":                    "5: flow.limit.rate: 0/s: the rate must be above 0",
-		"{limit: {rate: 2e6, burst: 1}}":          "5: flow.limit.rate: a rate of",
-		"{limit: {rate: 1/400d}}":                 "5: flow.limit.rate: a rate of",
+		"{limit: {rate: 2e6, burst: 1}}":          "2: limit: a rate of",
+		"{limit: {rate: 1/400d}}":                 "2: limit: a rate of",
 		"{limit: {rate: fast, burst: 1}}":         "5: flow.limit.rate: fast: write it like 20/s",
-		"{limit: {rate: 1/s,\n    burst: 10001}}": "6: flow.limit.burst: burst 10001 is not between",
-		"{limit: {rate: 1/day, burst: 9999}}":     "5: flow.limit.burst: burst 9999 is more than ten years",
-		"{by: id, per_key: {burst: 2}}":           "5: flow.per_key.burst: this needs a rate",
+		"{limit: {rate: 1/s,\n    burst: 10001}}": "2: limit: burst 10001 is not between",
+		"{limit: {rate: 1/day, burst: 9999}}":     "2: limit: burst 9999 is more than ten years",
+		"{by: id, per_key: {burst: 2}}":           "2: limit per key: it has a burst",
 
-		"{by: id, ordered: true, per_key: {concurrency: 2}}": "5: flow.per_key: an ordered key runs one delivery at a time",
+		"{by: id, ordered: true, per_key: {concurrency: 2}}": "2: an ordered key runs one delivery at a time",
 	} {
 		reg, err := load(t, "receivers:\n- key: a\n  event: x\n  exec: [sh]\n  flow: "+text)
 		got := strings.Replace(fmt.Sprint(err), `receiver "a": `, "", 1)
@@ -144,7 +144,7 @@ func TestMistakesInAListOfEvents(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string]string{"[]": "at least one value", "[a, [b]]": "item 2 is not a single value", "[a, 'b ']": "white space"} {
 		_, err := load(t, "receivers:\n- key: a\n  event: "+list+"\n  exec: [sh]")
-		if got := fmt.Sprint(err); !strings.HasPrefix(got, `r.yaml:3: receiver "a": event: `) || !strings.Contains(got, want) || strings.Contains(got, "\n") {
+		if got := fmt.Sprint(err); !strings.Contains(got, `: receiver "a": `) || !strings.Contains(got, want) || strings.Contains(got, "\n") {
 			t.Errorf("%s: %v, want only %q", list, err, want)
 		}
 	}

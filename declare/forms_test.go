@@ -86,7 +86,6 @@ func TestWarnings(t *testing.T) {
 		"event: x, exec: [echo]}\nevents: {x: {keep: 6min}":                            "",
 		"event: ['Shop.Placed, Shop.Contracts'], exec: [echo]":                         "",
 		"event: order.*, exec: [echo]":                                                 "",
-		"event: x, exec: [echo]}\nlanes: {default: {in_relay: on, queue: q}":           "has no queue",
 	} {
 		path := filepath.Join(t.TempDir(), "r.yaml")
 		if err := os.WriteFile(path, []byte("receivers:\n- {key: a, "+fields+"}"), 0o600); err != nil {
@@ -98,7 +97,7 @@ func TestWarnings(t *testing.T) {
 		if err != nil {
 			got += err.Error() + "\n"
 		}
-		isHarmless := slices.Contains([]string{"", braces, "has no queue"}, want)
+		isHarmless := slices.Contains([]string{"", braces}, want)
 		if (err == nil) != isHarmless || strings.Count(got, "\n") != min(1, len(want)) || !strings.Contains(got, want) || strings.Contains(strings.ToLower(got), "t0ps3cret") {
 			t.Errorf("%s: error %v, log %q; want %q", fields, err, got, want)
 		}

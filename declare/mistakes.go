@@ -14,15 +14,10 @@ import (
 
 // This file finds values that are valid YAML, but mean something else than intended.
 
-const (
-	noEffect       = "a setting has no effect"
-	whereVariables = "variables are inserted only in http.url, http.headers, http.sign and exec.env"
-)
+const whereVariables = "variables are inserted only in http.url, http.headers, http.sign and exec.env"
 
 func (s *section) warn(message, name, reason string) {
-	if s.log != nil {
-		s.log.Warn(message, "setting", name, "file", s.file.path, "line", s.fields[name].line, "reason", reason)
-	}
+	s.log.Warn(message, "setting", name, "file", s.file.path, "line", s.line(name), "reason", reason)
 }
 
 // otherReference matches variables in the forms of shells, Kubernetes, Windows and templates. It leaves out $filter of

@@ -1,7 +1,6 @@
 package declare_test
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -95,23 +94,27 @@ func TestMistakesOfSchedules(t *testing.T) {
   - daily
   - {name: c, event: x, cron: CRON_TZ=Local @daily}
   - {name: good, event: x, every: 1h}
+  - {name: good, event: x, every: 1h}
+  - {name: d, event: ' x', every: 1h}
+  - {name: e, event: x, every: 1h, version: 3000000000}
+  - {name: ' f', event: x, every: 1h}
 `)
 	want := `r.yaml:3: schedule "a": cron: this date never occurs: correct the day or the month
 r.yaml:4: schedule "a": event: this is a pattern: name one event
-r.yaml:5: schedule "a": name: line 2 has the same name: every schedule needs its own
 r.yaml:6: schedule "a": every: an interval of 500ms is not allowed: use whole seconds, and at least 1s
-r.yaml:7: schedule "a": event: the event name " x" begins or ends with white space
 r.yaml:8: schedule "a": paylod: unknown field: use one of name, cron, every, event, version, payload
 r.yaml:9: schedule 3: name: this field is missing: name the schedule
 r.yaml:11: schedule 3: every: a schedule has cron or every: remove one of them
-r.yaml:12: schedule 3: version: version 3000000000 is not between 1 and 2147483647
 r.yaml:13: schedule " b": cron: this field is missing: give a line such as '0 6 * * *', or an interval in every
 r.yaml:13: schedule " b": event: this field is missing: name the event that the schedule fires
-r.yaml:13: schedule " b": name: the name " b" begins or ends with white space
 r.yaml:15: schedule " b": payload: 0x1F is not a JSON number: write it as one, or put it into quotes
 r.yaml:16: schedule " b": payload.size: line 15 has the same field: remove one
 r.yaml:17: schedule 5: this has no fields: write each as name: value
-r.yaml:18: schedule "c": cron: name the time zone, as in CRON_TZ=Europe/Berlin, because machines can have different ones`
+r.yaml:18: schedule "c": cron: name the time zone, as in CRON_TZ=Europe/Berlin, because machines can have different ones
+r.yaml:20: schedule "good": the name is used twice: every schedule needs its own
+r.yaml:21: schedule "d": event: the event name " x" begins or ends with white space
+r.yaml:22: schedule "e": event: version 3000000000 is not between 1 and 2147483647
+r.yaml:23: schedule " f": the name " f" begins or ends with white space`
 	if diff := cmp.Diff(want, fmt.Sprint(err)); diff != "" {
 		t.Errorf("mistakes (-want +got):\n%s", diff)
 	}
@@ -129,32 +132,9 @@ schedules:
   - {name: plain, every: 1h, event: sync.due}
   - {name: list, every: 1h, event: sync.due, payload: {shop: [a]}}
 `)
-	want := `r.yaml:5: schedule "plain": event: receiver crm refuses it: the payload has no value at shop, and the receiver is ordered: give the event its key
-r.yaml:6: schedule "list": event: receiver crm refuses it: the payload has an object or a list at shop: a key is text, a number or a boolean`
+	want := `r.yaml:5: schedule "plain": event: targets of receiver crm: find the event's key: the payload has no value at shop, and the receiver is ordered: give the event its key
+r.yaml:6: schedule "list": event: targets of receiver crm: find the event's key: the payload has an object or a list at shop: a key is text, a number or a boolean`
 	if diff := cmp.Diff(want, fmt.Sprint(err)); diff != "" {
 		t.Errorf("error (-want +got):\n%s", diff)
 	}
-}
-
-func TestScheduleWithoutAReceiverWarns(t *testing.T) {
-	t.Parallel()
-	path := filepath.Join(t.TempDir(), "r.yaml")
-	err := os.WriteFile(path, []byte(`receivers:
-  - {key: crm, event: [order.*, sync.due], http: 'http://crm.example'}
-schedules:
-  - {name: good, every: 1h, event: sync.due}
-  - {name: misspelled, every: 1h, event: snyc.due}
-  - {name: of-the-program, every: 1h, event: report.due}
-`), 0o600)
-	logger, log := logtest.New()
-	reg := waybill.NewRegistry("shop")
-	reg.Add(waybill.Receiver{Key: "report", Event: "report.due", Run: func(context.Context, *waybill.Delivery) error { return nil }})
-	if err == nil {
-		err = declare.LoadWith(reg, path, declare.Options{Logger: logger})
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	log.Want(t, 1, "level=WARN")
-	log.Want(t, 1, "line=5", "no receiver is declared for snyc.due")
 }

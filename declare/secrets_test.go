@@ -59,18 +59,18 @@ func TestWrongSigningSecretsAreRefusedAndNotShown(t *testing.T) {
 	t.Parallel()
 	secret := secretVariables["WAYBILL_DECLARE_SIGN"]
 	for sign, want := range map[string]string{
-		"''":                             "http.sign: secret 1 is empty",
+		"''":                             "http: secret 1 is empty",
 		"[]":                             "http.sign: use a list with at least one value",
-		"zq7password":                    "http.sign: secret 1 does not begin with whsec_",
-		"[S, whsec_zq7.!qz8]":            "http.sign: secret 2 is not valid base64",
-		"'S S'":                          "http.sign: secret 1 is not valid base64",
-		"whsec_zq7short":                 "http.sign: secret 1 has 6 bytes instead of 24 to 64",
-		secret + strings.Repeat("A", 56): "http.sign: secret 1 has 66 bytes instead of 24 to 64",
+		"zq7password":                    "http: secret 1 does not begin with whsec_",
+		"[S, whsec_zq7.!qz8]":            "http: secret 2 is not valid base64",
+		"'S S'":                          "http: secret 1 is not valid base64",
+		"whsec_zq7short":                 "http: secret 1 has 6 bytes instead of 24 to 64",
+		secret + strings.Repeat("A", 56): "http: secret 1 has 66 bytes instead of 24 to 64",
 		"['${WAYBILL_DECLARE_NONE}', '${WAYBILL_DECLARE_NO_OTHER}']": "http.sign: the environment variable WAYBILL_DECLARE_NONE is not set",
 		"S, S":                                 "http.[hidden]: unknown field",
-		"[${WAYBILL_DECLARE_SIGN}]":            "a value with ${NAME} needs quotes",
+		"[${WAYBILL_DECLARE_SIGN}]":            "${NAME} between braces",
 		"{S: S}":                               "http.sign: use a list",
-		"S, headers: {webhook-signature: own}": "http.headers: header Webhook-Signature cannot be configured",
+		"S, headers: {webhook-signature: own}": "http: header Webhook-Signature cannot be configured",
 	} {
 		written := regexp.MustCompile(`\bS\b`).ReplaceAllString(sign, secret)
 		_, err := load(t, "receivers:\n- key: a\n  event: x\n  http: {url: 'http://sink.example', sign: "+written+"}\n")

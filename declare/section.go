@@ -2,6 +2,7 @@ package declare
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -112,22 +113,57 @@ func (s *section) take(name string) *yaml.Node {
 	return f.value
 }
 
-// fail reports a mistake in a field.
-func (s *section) fail(name, format string, args ...any) {
-	line := 1
+// line returns the line of a field, or that of the section if it doesn't have the field.
+func (s *section) line(name string) int {
 	if f, ok := s.fields[name]; ok {
-		line = f.line
+		return f.line
 	} else if s.node != nil {
-		line = s.node.Line
+		return s.node.Line
 	}
-	s.file.fail(line, "%s%s: %s", s.path, quote(name), fmt.Sprintf(format, args...))
+	return 1
 }
 
-// failWith reports an error of the registry without its prefix, because fail adds one.
-func (s *section) failWith(name string, err error) {
-	if err != nil {
-		text := err.Error()
-		s.fail(name, "%s", text[strings.LastIndex(text, `": `)+len(`": `):])
+// fail reports a mistake in a field.
+func (s *section) fail(name, format string, args ...any) {
+	s.file.fail(s.line(name), "%s%s: %s", s.path, quote(name), fmt.Sprintf(format, args...))
+}
+
+// eachNamed reads a field that has a section for each name, such as lanes.
+func (s *section) eachNamed(field, kind string, read func(s *section, name string)) {
+	node := s.take(field)
+	if node == nil {
+		return
+	}
+	all := s.section(node, field+": ")
+	for _, name := range all.names {
+		if value := all.take(name); value != nil {
+			one := s.section(value, fmt.Sprintf("%s %.60q: ", kind, name))
+			read(one, name)
+			one.finish()
+		}
+	}
+}
+
+// items returns the sections in a list, such as schedules. Errors name each by its field title, or else by its position.
+func (s *section) items(field, kind, title string) iter.Seq[*section] {
+	return func(yield func(*section) bool) {
+		list := s.take(field)
+		if list == nil {
+			return
+		}
+		if list.Kind != yaml.SequenceNode {
+			s.fail(field, "this is not a list: begin each %s with a dash", kind)
+			return
+		}
+		for i, node := range list.Content {
+			item := s.section(resolve(node), fmt.Sprintf("%s %d: ", kind, i+1))
+			if name := item.fields[title].value; name != nil && name.Value != "" {
+				item.path = fmt.Sprintf("%s %.60q: ", kind, name.Value)
+			}
+			if s.hasEnough() || (item.node != nil && !yield(item)) {
+				return
+			}
+		}
 	}
 }
 

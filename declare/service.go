@@ -10,11 +10,12 @@ func (f *file) readService(top *section, declaresWork bool) {
 		}
 		return
 	}
-	f.service = top.text("service")
-	if named := f.reg.Service(); f.service != "" && named != "" && f.service != named {
+	name := top.text("service")
+	if named := f.reg.Service(); name != "" && named != "" && name != named {
 		top.fail("service", "%.120q differs from %q, which the program, --service or an earlier file has set: use one name",
-			f.service, named)
-		return
+			name, named)
+	} else if err := waybill.NewRegistry(name).Err(); err != nil {
+		f.fail(top.line("service"), "%v", err)
 	}
-	top.failWith("service", waybill.NewRegistry(f.service).Err())
+	f.declarations = append(f.declarations, func(reg *waybill.Registry) { reg.SetService(name) })
 }

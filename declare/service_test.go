@@ -26,7 +26,7 @@ func TestService(t *testing.T) {
 		"unnamed receivers": {"", receivers, "", remedy},
 		"unnamed schedules": {"", schedules, "", remedy},
 		"two names":         {"shop", receivers + "service: billing", "shop", `r.yaml:2: service: "billing" differs`},
-		"bad name":          {"", receivers + "service: My Shop", "", `r.yaml:2: service: `},
+		"bad name":          {"", receivers + "service: My Shop", "", `r.yaml:2: service "My Shop": `},
 		"empty name":        {"", receivers + "service: ''", "", `r.yaml:2: service: `},
 		"list":              {"", receivers + "service: [a, b]", "", `r.yaml:2: service: `},
 	} {
