@@ -127,8 +127,6 @@ func (a *app) deliver(cmd *cobra.Command, p *process, run func(ctx context.Conte
 		return err
 	}
 	a.warnOfEmptyLanes()
-	a.unusedIf(p.ui.listen == "", cmd, "the process serves no dashboard", "ui-users", "ui-label", "ui-trace-url")
-	a.unusedIf(len(p.here) == 0, cmd, "no receiver runs in this process", "slots", "drain", "quarantine")
 	if p.addr != "" {
 		stop, err := p.serveAdmin()
 		if err != nil {

@@ -16,29 +16,12 @@ import (
 )
 
 // This file finds settings without an effect. It refuses those that would make a command do something else than was asked,
-// and warns of the harmless ones, because processes of several kinds share their settings.
+// and only warns of other variables and URL options, because processes of several kinds share those.
 
 // noEffect logs each warning once.
 func (a *app) noEffect(setting, reason string) {
 	if _, logged := a.warned.LoadOrStore(setting+reason, true); !logged {
 		a.log.Warn("a setting has no effect", "setting", setting, "reason", reason)
-	}
-}
-
-// unused warns of flags on the command line. It leaves out their variables, because processes
-// of several kinds share an environment.
-func (a *app) unused(cmd *cobra.Command, reason string, flags ...string) {
-	for _, name := range flags {
-		if flag := settingOf(cmd, name); flag != nil && flag.Changed {
-			a.noEffect("--"+name, reason)
-		}
-	}
-}
-
-// unusedIf is unused with a condition.
-func (a *app) unusedIf(condition bool, cmd *cobra.Command, reason string, flags ...string) {
-	if condition {
-		a.unused(cmd, reason, flags...)
 	}
 }
 

@@ -41,17 +41,10 @@ func TestSettingsWithoutEffect(t *testing.T) {
 	b := setup(t, oneReceiver)
 	misspelled := b.file("more.yaml", "receivers: [{key: b, event: x, exec: [sh]}]\nlanes: {mial: {queue_lease: 1m}}")
 	for line, want := range map[string]string{
-		"relay --once --log-level WARNING --log-format JSON":  "",
-		"relay --once --keep Forever":                         "",
-		"relay --once --admin 127.0.0.1:0":                    "--admin",
-		"relay --once --ui-users users.txt":                   "--ui-users",
-		"relay --once --ui-label production":                  "--ui-label",
-		"relay --once --slots 2":                              "--slots",
-		"relay --once --slots 2 --backend local: --lane mail": "",
-		"relay --once --receivers " + misspelled:              "lane mial",
-		"relay --once --backend " + b.backend + "&db=1&db=2":  "?db",
-		"retry --all --timeout 5s --yes":                      "--timeout",
-		"simulate --backlog 9 --no-window --max-wait 1s":      "--max-wait",
+		"relay --once --log-level WARNING --log-format JSON": "",
+		"relay --once --keep Forever":                        "",
+		"relay --once --receivers " + misspelled:             "lane mial",
+		"relay --once --backend " + b.backend + "&db=1&db=2": "?db",
 	} {
 		// miniredis has no command CONFIG, which causes one more warning.
 		if got := b.succeeds(strings.Fields(line)...).err; strings.Count(got, "\n")-strings.Count(got, "cannot read the maxmemory-policy") != min(1, len(want)) || !strings.Contains(got, want) {

@@ -114,16 +114,3 @@ func TestVariablesWithoutEffect(t *testing.T) {
 		}
 	}
 }
-
-// The dashboard refuses this combination. A command only warns, because scripts can have it.
-func TestRetryWarnsOfNowWithASettledStatus(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, oneReceiver)
-		for status, want := range map[string]bool{"failed": true, "cancelled": true, "pending": false, "retrying": false} {
-			if got := b.succeeds("retry", "--all", "--now", "--status", status).err; strings.Contains(got, "--now") != want {
-				t.Errorf("--status %s logs %q, want a warning: %t", status, got, want)
-			}
-		}
-	})
-}

@@ -56,7 +56,6 @@ new rate keeps a smaller burst.`,
 				return usagef("--reset excludes --rate, --burst and --concurrency: remove one")
 			}
 			changes := given || request.Reset
-			a.unusedIf(!changes, cmd, "it needs a value or --reset", "per-key", "target", "reason")
 			return a.withReceiver(cmd, &request.Receiver, func(st store.Store) error {
 				if changes {
 					if err := a.setLimit(cmd, st, request, action); err != nil {

@@ -49,7 +49,6 @@ func TestLimit(t *testing.T) {
 		b.says(b.succeeds("limit", "mail", "--rate", "None").out, "there is no limit for all deliveries of mail", "rate none, by ")
 		b.says(b.succeeds("limit", "mail", "--reset", "--json").out, `[ { "receiver": "mail", "scope": "receiver", "in_force": {}, "declared": {}, "set": null } ]`)
 		b.says(b.succeeds("limit", "crm", "--target", "b", "--rate", "1").err, "the limit may have no effect", "check its spelling")
-		b.says(b.succeeds("limit", "crm", "--per-key").err, "a setting has no effect", "--per-key")
 
 		for args, want := range map[string]string{
 			"--rate 1":                          "name a receiver",

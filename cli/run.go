@@ -36,7 +36,6 @@ With "--backend local:", you don't need a task queue at all.`,
 			if p.poll <= 0 {
 				return usagef("--poll %s: use a time above 0", p.poll)
 			}
-			a.warnOfUnusedPrune(cmd, false)
 			a.recordsKeep = true
 			serves := func(lane string, _ waybill.LaneOptions) bool { return len(lanes) == 0 || slices.Contains(lanes, lane) }
 			if err := errors.Join(a.declareSome(serves), a.checkLanes(lanes)); err != nil {

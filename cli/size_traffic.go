@@ -45,7 +45,6 @@ func (a *app) readExport(cmd *cobra.Command, path string, format files.Format) (
 		return nil, usagef("%v", err)
 	}
 	format.WithoutRuns = firstGiven(cmd.Flags(), []string{"run", "p50", "rate"}) != ""
-	a.unusedIf(format.WithoutRuns, cmd, "you have passed a run time", "run-column", "run-unit")
 	in, err := openInput(cmd.InOrStdin(), path)
 	if err != nil {
 		return nil, err
