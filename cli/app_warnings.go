@@ -130,9 +130,6 @@ func (a *app) warnOfVariables(cmd *cobra.Command, environment []string) {
 		flag := cmd.Flags().Lookup(strings.ToLower(strings.ReplaceAll(suffix, "_", "-")))
 		switch similar := similarVariable(suffix, known); {
 		case slices.Contains(known, name):
-			if flag == nil && cmd.Name() == "run" && cmd.Annotations[service] != "" {
-				a.noEffect(name, "run does not have this setting: use the commands relay and worker")
-			}
 		case flag != nil && flag.Annotations[variables] == nil && flag.Name != "version":
 			if !flag.Changed && cmd.Annotations[ofApplication] == "" {
 				a.noEffect(name, "there is no such variable: use --"+flag.Name)
@@ -151,16 +148,11 @@ func knownVariables(cmd *cobra.Command) (names []string) {
 	return names
 }
 
-var synonyms = strings.NewReplacer(
-	"_URL", "", "_FILE", "",
-	"DATABASE", "STORE", "REDIS", "BACKEND", "QUEUE", "BACKEND", "CONCURRENCY", "SLOTS",
-)
-
 // similarVariable returns the known variable that is close to WAYBILL_ and the suffix, or "".
 func similarVariable(suffix string, known []string) string {
 	for _, name := range known {
 		want, ours := strings.CutPrefix(name, variablePrefix)
-		if ours && parse.Distance(synonyms.Replace(suffix), want) <= min(2, len(want)/4) {
+		if ours && parse.Distance(suffix, want) <= min(2, len(want)/4) {
 			return name
 		}
 	}

@@ -100,8 +100,8 @@ func TestVariablesWithoutEffect(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"relay WAYBILL_SLOST": "did you mean WAYBILL_SLOTS?", "relay waybill_slots": "WAYBILL_SLOTS", "relay WAYBILL_LANES": "WAYBILL_LANE?",
-		"relay WAYBILL_DATABASE_URL": "WAYBILL_STORE", "relay WAYBILL_ALL_LANES": "use --all-lanes", "run WAYBILL_MAX_WAIT": "relay and worker",
-		"relay WAYBILL_LANE": "", "worker WAYBILL_KEEP": "", "run WAYBILL_STORE": "", "run WAYBILL_PORT": "", "run WAYBILL_UI_PORT": "", "run WAYBILL_TOKEN": "",
+		"relay WAYBILL_ALL_LANES": "use --all-lanes",
+		"relay WAYBILL_LANE":      "", "worker WAYBILL_KEEP": "", "run WAYBILL_STORE": "", "run WAYBILL_PORT": "", "run WAYBILL_UI_PORT": "", "run WAYBILL_TOKEN": "",
 	} {
 		name, variable, _ := strings.Cut(line, " ")
 		var log strings.Builder

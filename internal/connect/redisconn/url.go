@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
@@ -164,34 +162,4 @@ func (a *address) translate(name string, accepts func(values ...string) bool) er
 	text, err := translate(values[len(values)-1])
 	a.query.Set(name, text)
 	return err
-}
-
-// Ignored returns the parts of a URL that have no effect, each with the reason.
-func Ignored(rawURL string) map[string]string {
-	ignored := map[string]string{}
-	a, err := parseAddress(rawURL)
-	if err != nil {
-		return ignored
-	}
-	for _, name := range newOptions {
-		if _, err := redis.ParseURL("redis://?" + name + "=1"); err != nil && a.query.Has(name) {
-			ignored["?"+name] = "this version of go-redis does not have the option"
-		}
-	}
-	if _, err := parse.Bool(a.query.Get("skip_verify")); err != nil && a.query.Has("skip_verify") {
-		ignored["?skip_verify"] = err.Error()
-	}
-	inPath := strings.Trim(a.base.Path, "/")
-	inOption := a.query.Get("db")
-	if inPath != "" && inOption != "" && inPath != inOption {
-		ignored["the path of the Redis URL"] = "?db selects the database"
-	}
-	password, _ := a.base.User.Password()
-	if password == "" && a.base.User.Username() != "" && !a.query.Has("password") {
-		ignored["the user of the Redis URL"] = "a login needs a password: write user:password@ or :password@"
-	}
-	if a.base.Opaque != "" {
-		ignored["the host of the Redis URL"] = "write // before it"
-	}
-	return ignored
 }

@@ -163,7 +163,7 @@ var (
 // Ignored returns the parts of a URL that its client accepts without an effect, each with the reason.
 func Ignored(rawURL string) map[string]string {
 	scheme, rawURL := splitScheme(rawURL)
-	ignored := redisconn.Ignored(rawURL)
+	ignored := map[string]string{}
 	_, query, _ := strings.Cut(rawURL, "?")
 	if strings.Contains(query, "@") { // the options can be a part of the password
 		return ignored
