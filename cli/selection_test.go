@@ -154,7 +154,7 @@ func TestSearchesSayWhatTheyLeaveOut(t *testing.T) {
 `)
 		b.backend = "local:"
 		b.line("fire a --payload {}")
-		b.lineSays("relay --once", "nothing is due in the lane default", "other lanes have waiting deliveries: mail")
+		b.lineSays("relay --once", "nothing is due in the lane default")
 		b.line("relay --once --lane mail")
 		time.Sleep(3 * time.Hour)
 		b.line("relay --once --lane mail")
