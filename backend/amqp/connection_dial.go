@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -153,7 +152,7 @@ func parseURL(text string) ([]node, error) {
 	for host := range strings.SplitSeq(hosts, ",") {
 		n, err := parseNode(scheme + "://" + credentials + strings.TrimSpace(host) + path)
 		if err != nil {
-			return nil, cmp.Or(parse.URLMistake(text), err)
+			return nil, err
 		}
 		nodes = append(nodes, n)
 	}

@@ -53,9 +53,6 @@ func newOwnPool(url string, reg *waybill.Registry) (*ownPool, error) {
 	url = parse.Unquote(url)
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil || lostPassword.MatchString(url) {
-		if mistake := parse.URLMistake(url); mistake != nil {
-			return nil, mistake
-		}
 		return nil, errURL
 	}
 	if !strings.Contains(url, "pool_max_conns") {

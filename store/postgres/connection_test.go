@@ -20,8 +20,8 @@ import (
 func TestOwnPoolNamesMistakesOfCopying(t *testing.T) {
 	t.Parallel()
 	for url, want := range map[string]string{
-		"postgres://ann:secret@d\nb:x/app":          "line break",
-		"postgres://ann:[YOUR-PASSWORD]@db:x/app\n": "placeholder", // the line break at the end is no mistake
+		"postgres://ann:secret@d\nb:x/app":          "cannot be used",
+		"postgres://ann:[YOUR-PASSWORD]@db:x/app\n": "cannot be used",
 	} {
 		if _, err := newOwnPool(url, waybill.NewRegistry("shop")); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v, want %q and no password", url, err, want)

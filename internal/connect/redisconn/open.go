@@ -14,8 +14,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
-
-	"github.com/waybill-go/waybill/internal/text/parse"
 )
 
 // Defaults for options that the URL does not set.
@@ -29,7 +27,7 @@ const (
 func Open(rawURL string) (redis.UniversalClient, error) {
 	a, err := parseAddress(rawURL)
 	if err != nil {
-		return nil, cmp.Or(parse.URLMistake(parse.Unquote(rawURL)), err)
+		return nil, err
 	}
 	secure, err := a.takeTLS()
 	if err != nil {

@@ -91,7 +91,7 @@ func TestErrorNamesTheOption(t *testing.T) {
 			"read_timeout=secret": `"read_timeout": write a duration`,
 			"pool_size=secret":    `"pool_size": write a whole number`,
 			"pool_fifo=secret":    `"pool_fifo": write true or false`,
-			"pool_\nsize=1":       "line break",
+			"pool_\nsize=1":       "URL",
 		} {
 			if _, err := Open(base + option); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 				t.Errorf("%s: %v, want %q and no password", base+option, err, want)

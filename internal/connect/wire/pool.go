@@ -75,7 +75,7 @@ func poolConfig(rawURL, name string, conns int) (*pgxpool.Config, error) {
 	config, err := pgxpool.ParseConfig(rawURL)
 	// Package url refuses several hosts, which pgx accepts.
 	if _, wrong := url.Parse(rawURL); wrong != nil && (err != nil || !strings.Contains(rawURL, ",")) {
-		return nil, cmp.Or(parse.URLMistake(rawURL), errUnreadable)
+		return nil, errUnreadable
 	}
 	if err != nil {
 		text := hide(rawURL, err.Error())

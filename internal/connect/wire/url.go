@@ -88,9 +88,6 @@ func CutOption(rawURL, name string) (rest, value string) {
 // unknownScheme quotes only a valid scheme, because the text before the colon could be a
 // password.
 func unknownScheme(rawURL, examples string) error {
-	if err := parse.URLMistake(rawURL); err != nil {
-		return fmt.Errorf("this is not a URL: %w", err)
-	}
 	scheme, _ := splitScheme(rawURL)
 	if !strings.Contains(rawURL, "://") || strings.Trim(scheme, "abcdefghijklmnopqrstuvwxyz0123456789+-.") != "" {
 		return fmt.Errorf("this is not a URL: use %s", examples)

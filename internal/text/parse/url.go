@@ -1,14 +1,11 @@
 package parse
 
 import (
-	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 )
 
 // Unquote is Trim that also removes quotes around the value. Docker's --env-file and cmd.exe keep them.
@@ -20,25 +17,6 @@ func Unquote(text string) string {
 		}
 	}
 	return text
-}
-
-var (
-	beforeURL   = regexp.MustCompile(`^[^:]*[ ='"<][a-z+]+://`)
-	placeholder = regexp.MustCompile(`^\$\w+$|^%\w+%$|\$\{\w+\}|\$\(\w+\)|\{\{.*\}\}|[:/@](<[-\w ]+>|\[[A-Z_-]+\])`)
-)
-
-// URLMistake explains why a URL was refused, if it has a typical mistake of copying. Otherwise it
-// returns nil.
-func URLMistake(text string) error {
-	switch {
-	case strings.ContainsFunc(text, unicode.IsControl):
-		return errors.New("the URL has a line break or another control character: remove it")
-	case beforeURL.MatchString(text):
-		return errors.New("there is a command, a name or a quote before the URL: give only the URL")
-	case placeholder.MatchString(text):
-		return errors.New("the URL has a placeholder such as ${NAME} or <password>: replace it with its value")
-	}
-	return nil
 }
 
 // A Translator rewrites a value in the form that a library reads.
