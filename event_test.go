@@ -122,48 +122,21 @@ func TestDecodeErrorsArePermanent(t *testing.T) {
 	}
 }
 
-// panicky fails on a whole value, and panics on a part of it.
-type panicky struct{}
-
-func (*panicky) UnmarshalJSON(text []byte) error {
-	if string(text) != `{"a":1,"b":2}` {
-		panic("a field is missing")
-	}
-	return errors.New("a and b differ")
-}
-
-func TestDecodeErrorsNameTheFieldAndTheRemedy(t *testing.T) {
+func TestDecodeErrorsNameTheRemedy(t *testing.T) {
 	t.Parallel()
-	type order struct {
-		parcel
-		ByCity map[string]parcel
-		Pair   panicky
-	}
+	type order struct{ parcel }
 	const naive, offset = `"2030-01-31T12:00:00.5"`, "with its offset"
 	for text, want := range map[string][]string{
-		`{"by": "ada", "at": ` + naive + `}`:                  {"order: field at: ", offset, "timestamptz"},
-		`{"at": "2030-01-31"}`:                                {"field at: ", offset},
-		`{"raw": ` + naive + `, "at": ` + naive + `}`:         {"field at: "},
-		`{"parts": [{}, {"parts": [{"at": ` + naive + `}]}]}`: {"field parts[1].parts[0].at: "},
-		`{"byCity": {"Ulm": {"at": 17983568}}}`:               {"field byCity.*.at: "},
-		`{"label": "\\x00"}`:                                  {"field label: ", "base64"},
-		`{"insured": "7"}`:                                    {"order: field insured: json: "},
-		`{"pair": {"a":1,"b":2}}`:                             {"field pair: a and b differ"},
-		`"{\"by\": \"ada\"}"`:                                 {"encoded twice", "JSON.stringify"},
-		`"ada"`:                                               {"order: json: cannot unmarshal string"},
+		`{"by": "ada", "at": ` + naive + `}`: {offset, "timestamptz"},
+		`{"at": "2030-01-31"}`:               {offset},
+		`{"insured": "7"}`:                   {"Insured of type"},
+		`"{\"by\": \"ada\"}"`:                {"encoded twice", "JSON.stringify"},
+		`"ada"`:                              {"order: json: cannot unmarshal string"},
 	} {
 		_, err := waybill.Decode[order](waybill.NewRegistry("shop"), &waybill.Event{Name: "order.placed", Payload: payload(text)})
 		for _, part := range want {
 			wantError(t, err, part)
 		}
-	}
-	// Go's version decides which of two mistakes is reported, and the field has to be the one with that mistake.
-	twice := payload(`{"insured": "x", "byCity": {"Ulm": {"at": 17983568}}}`)
-	_, err := waybill.Decode[order](waybill.NewRegistry("shop"), &waybill.Event{Payload: twice})
-	if strings.Contains(fmt.Sprint(err), "order.insured") {
-		wantError(t, err, "field insured: ")
-	} else {
-		wantError(t, err, "field byCity.*.at: ")
 	}
 	text, err := waybill.Decode[string](waybill.NewRegistry("shop"), &waybill.Event{Payload: payload(`"{}"`)})
 	if text != "{}" || err != nil {

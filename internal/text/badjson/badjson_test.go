@@ -3,7 +3,6 @@ package badjson
 import (
 	"encoding/json"
 	"net/netip"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -19,12 +18,12 @@ func TestExplainQuotesNoValue(t *testing.T) {
 		Owed   map[string]struct{ Cents int }
 		ByID   map[int]bool
 	}
-	for payload, field := range map[string]string{
-		`{"At":"4711"}`: "At", `{"Cents":4711.5}`: "Cents", `{"IP":"4711.1"}`: "IP", `{"Quoted":"x4711"}`: "Quoted",
-		`{"Owed":{"ann4711":{"Cents":"1"}}}`: "Owed.*.Cents", `{"ByID":{"x4711":true}}`: "ByID.*",
+	for _, payload := range []string{
+		`{"At":"4711"}`, `{"Cents":4711.5}`, `{"IP":"4711.1"}`, `{"Quoted":"x4711"}`,
+		`{"Owed":{"ann4711":{"Cents":"1"}}}`, `{"ByID":{"x4711":true}}`,
 	} {
-		err := Explain(json.Unmarshal([]byte(payload), new(order)), []byte(payload), reflect.TypeFor[order]())
-		if text := err.Error(); strings.Contains(text, "4711") || !strings.HasPrefix(text, "field "+field+": ") {
+		err := Explain(json.Unmarshal([]byte(payload), new(order)), []byte(payload))
+		if text := err.Error(); strings.Contains(text, "4711") {
 			t.Errorf("%s: %s", payload, text)
 		}
 	}
