@@ -93,7 +93,7 @@ func (s *step) cancel(filter store.Filter, where *rows.Where, statements ...stri
 	var ids []int64
 	for _, delivery := range found {
 		for _, text := range statements {
-			if _, err := s.change(text, s.now, delivery.ID); err != nil {
+			if _, err := s.execute(text, s.now, delivery.ID); err != nil {
 				return 0, fmt.Errorf("delivery %d: %w", delivery.ID, err)
 			}
 		}

@@ -81,8 +81,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 func (s *step) retryDelivery(delivery store.Delivery, filter store.Filter) (changed bool, err error) {
 	switch {
 	case !delivery.Status.Settled():
-		n, err := s.change(skipBackoffSQL, s.now, delivery.ID)
-		return n > 0, err
+		return s.changeRow(skipBackoffSQL, s.now, delivery.ID)
 	case filter.Early, !delivery.DueAt.After(delivery.SettledAt): // even if the clock was set back
 		return s.oweAgain(delivery.ID, s.now)
 	}
@@ -90,11 +89,10 @@ func (s *step) retryDelivery(delivery store.Delivery, filter store.Filter) (chan
 }
 
 func (s *step) oweAgain(id, dueAt int64) (changed bool, err error) {
-	n, err := s.change(oweAgainSQL, dueAt, id)
-	if err == nil && n > 0 {
-		_, err = s.change(markRetriedSQL, s.now, id)
+	if changed, err = s.changeRow(oweAgainSQL, dueAt, id); changed {
+		_, err = s.execute(markRetriedSQL, s.now, id)
 	}
-	return n > 0, err
+	return changed, err
 }
 
 // notNewPlaceholderSQL keeps a retry from new placeholders that are due, because they would lose their order.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -54,48 +53,18 @@ func (d *database) step(ctx context.Context, f func(*step) error) error {
 	})
 }
 
-// exec runs a statement with numbered parameters. The end of the call is noticed between two statements, because
-// watching it during each costs as much as the row.
-func (s *step) exec(text string, values []any) (sql.Result, error) {
-	if err := s.ctx.Err(); err != nil {
-		return nil, err
-	}
-	return s.ExecContext(context.WithoutCancel(s.ctx), s.db.sql(text), prepared(values)...)
-}
-
-// change runs a statement and returns how many rows it has changed. See bind for its arguments.
-func (s *step) change(text string, args ...any) (int64, error) {
+// execute runs a statement without rows. See bind for its arguments. The end of the call is noticed between two
+// statements, because watching it during each costs as much as the row.
+func (s *step) execute(text string, args ...any) (sql.Result, error) {
 	bound := bind(sqldb.Exec(text, args...), s.now)
-	if bound.Err != nil {
-		return 0, bound.Err
-	}
-	result, err := s.exec(bound.Text, bound.Args)
-	if err != nil {
-		return 0, err
-	}
-	return result.RowsAffected()
-}
-
-// The steps of the protocol run a statement for each row. So these functions take named.Args and not any, because the
-// maps then need no memory on the heap.
-
-// number returns a query and its arguments for the driver, or the error of a call that has ended.
-func (s *step) number(text string, args ...named.Args) (string, []any, error) {
-	numbered, values, err := named.SQLite.Number(text, args...)
-	return s.db.sql(numbered), prepared(values), cmp.Or(err, s.ctx.Err())
-}
-
-// execute runs a statement without rows.
-func (s *step) execute(text string, args ...named.Args) (sql.Result, error) {
-	numbered, values, err := named.SQLite.Number(text, args...)
-	if err != nil {
+	if err := cmp.Or(bound.Err, s.ctx.Err()); err != nil {
 		return nil, err
 	}
-	return s.exec(numbered, values)
+	return s.ExecContext(context.WithoutCancel(s.ctx), s.db.sql(bound.Text), prepared(bound.Args)...)
 }
 
 // changeRow runs a statement for one row, and reports whether it has changed the row.
-func (s *step) changeRow(text string, args ...named.Args) (changed bool, err error) {
+func (s *step) changeRow(text string, args ...any) (changed bool, err error) {
 	result, err := s.execute(text, args...)
 	if err != nil {
 		return false, err
@@ -105,38 +74,19 @@ func (s *step) changeRow(text string, args ...named.Args) (changed bool, err err
 }
 
 // readRow runs a statement that returns one row or none.
-func readRow[T any](
-	s *step, read func(scan.Row, *T) error, text string, args ...named.Args,
-) (row T, found bool, err error) {
-	text, values, err := s.number(text, args...)
-	if err == nil {
-		err = read(s.QueryRowContext(context.WithoutCancel(s.ctx), text, values...), &row)
+func readRow[T any](s *step, read func(scan.Row, *T) error, text string, args ...any) (row T, found bool, err error) {
+	var all []T
+	if err := readRows(s, &all, read, text, args...); err != nil || len(all) == 0 {
+		return row, false, err
 	}
-	if errors.Is(err, sql.ErrNoRows) {
-		return row, false, nil
-	}
-	return row, err == nil, err
+	return all[0], true, nil
 }
 
-// readRows adds the rows of a statement to a list.
-func readRows[T any](s *step, into *[]T, read func(scan.Row, *T) error, text string, args ...named.Args) error {
-	text, values, err := s.number(text, args...)
-	if err != nil {
-		return err
-	}
-	result, err := s.QueryContext(context.WithoutCancel(s.ctx), text, values...)
-	if err != nil {
-		return err
-	}
-	defer result.Close()
-	for result.Next() {
-		var row T
-		if err := read(result, &row); err != nil {
-			return err
-		}
-		*into = append(*into, row)
-	}
-	return result.Err()
+// readRows adds the rows of a statement to a list. Like execute, it is never interrupted, so it must not take long.
+func readRows[T any](s *step, into *[]T, read func(scan.Row, *T) error, text string, args ...any) error {
+	statement := sqldb.Query(into, read, text, args...)
+	statement.Reset, statement.Err = func() {}, s.ctx.Err()
+	return s.db.query(context.WithoutCancel(s.ctx), s, bind(statement, s.now))
 }
 
 func (d *database) Read(ctx context.Context, statements ...sqldb.Statement) error {
@@ -208,7 +158,7 @@ func (s *step) runOne(statement sqldb.Statement) error {
 	if statement.Err != nil {
 		return statement.Err
 	}
-	_, err := s.change(statement.Text, statement.Args...)
+	_, err := s.execute(statement.Text, statement.Args...)
 	return err
 }
 
@@ -258,7 +208,6 @@ func hasNow(arg any) bool {
 // queries is a pool or a transaction.
 type queries interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
-	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
 // reader returns what reads outside of a step.

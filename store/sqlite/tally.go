@@ -32,7 +32,7 @@ func (d *database) AddTally(ctx context.Context, did []store.Tally) error {
 
 func (s *step) addTally(did []store.Tally) error {
 	for _, tally := range did {
-		_, err := s.change(addTallySQL, named.Args{
+		_, err := s.changeRow(addTallySQL, named.Args{
 			"minute":             minuteOf(s.now),
 			"receiver":           tally.Receiver,
 			"succeeded":          tally.Succeeded,
@@ -94,11 +94,11 @@ func (d *database) Sample(ctx context.Context) error {
 // writeSample does nothing if another process was first.
 func (s *step) writeSample(counts []store.Tally) error {
 	minute := minuteOf(s.now)
-	if inserted, err := s.change(sampleSQL, minute); err != nil || inserted == 0 {
+	if inserted, err := s.changeRow(sampleSQL, minute); !inserted {
 		return err
 	}
 	for _, count := range counts {
-		if _, err := s.change(sampleOwedSQL, minute, count.Receiver, count.Owed); err != nil {
+		if _, err := s.changeRow(sampleOwedSQL, minute, count.Receiver, count.Owed); err != nil {
 			return err
 		}
 	}
