@@ -107,6 +107,31 @@ func TestFireInAnotherPoolsTransaction(t *testing.T) {
 	})
 }
 
+// SQLite only lets a deferred transaction wait for the write lock if it hasn't read anything yet.
+func TestFireInADeferredTransactionWaitsForTheLock(t *testing.T) {
+	t.Parallel()
+	bubble.WallClock(t)
+	st, path := newFile(t)
+	db, err := sql.Open("sqlite", path+"?_pragma=busy_timeout(60000)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	tx, err := db.BeginTx(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tx.Rollback()
+	holder, err := st.DB().BeginTx(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	time.AfterFunc(100*time.Millisecond, func() { holder.Rollback() })
+	if _, err := st.Fire(t.Context(), waybill.FromSQL(tx), waybill.Event{Name: "fired", Payload: []byte(`{}`)}); err != nil {
+		t.Error(err)
+	}
+}
+
 // SQLite rolls a transaction back by itself when the disk is full, for example. What follows
 // would then be committed alone: an outcome, without anything that the run has written.
 func TestNothingIsRecordedAfterTheTransactionHasEnded(t *testing.T) {
