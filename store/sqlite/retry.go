@@ -73,7 +73,7 @@ func (d *database) Retry(ctx context.Context, filter store.Filter) (int, error) 
 		if err := flowrows.HoldDelayed(s.ctx, d, stepWriter{s}, d.registry, replay.EventsOf(reopened)); err != nil {
 			return 0, err
 		}
-		d.notifyAtCommit(receivers, changedRows)
+		d.notifyAtCommit(receivers)
 		return retried, s.requestTurnsOfChanged(pending, turns.Resume)
 	})
 }

@@ -137,7 +137,7 @@ func (w stepWriter) Write(_ context.Context, statements ...sqldb.Statement) erro
 }
 
 func (w stepWriter) WriteAndNotify(ctx context.Context, lane string, statements ...sqldb.Statement) error {
-	w.step.db.notifier.add(lane, changedRows)
+	w.step.db.notifier.add(lane)
 	return w.Write(ctx, statements...)
 }
 
