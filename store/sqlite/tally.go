@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -52,57 +50,31 @@ func (s *step) addTally(did []store.Tally) error {
 func minuteOf(at int64) int64 { return time.UnixMicro(at).Truncate(time.Minute).UnixMicro() }
 
 const (
-	owedOfEachSQL = `
-SELECT receiver, sum(rows)
-  FROM (SELECT receiver, count(*) AS rows FROM waybill_delivery INDEXED BY waybill_delivery_due
-         WHERE status = 'pending' GROUP BY receiver
-         UNION ALL
-        SELECT receiver, count(*) FROM waybill_delivery INDEXED BY waybill_delivery_claimed
-         WHERE status = 'claimed' GROUP BY receiver)
- GROUP BY receiver`
-
-	sampledSQL = `SELECT EXISTS (SELECT * FROM waybill_tally WHERE minute = ?1 AND receiver = '')`
-
 	sampleSQL = `
 INSERT INTO waybill_tally (minute, receiver, bytes) SELECT ?1, '', (` + sizeSQL + `)
  WHERE NOT EXISTS (SELECT * FROM waybill_tally WHERE minute = ?1 AND receiver = '')`
 
 	sampleOwedSQL = `
-INSERT INTO waybill_tally (minute, receiver, owed) VALUES (?1, ?2, ?3)
+INSERT INTO waybill_tally (minute, receiver, owed)
+SELECT ?1, receiver, sum(rows)
+  FROM (SELECT receiver, count(*) AS rows FROM waybill_delivery INDEXED BY waybill_delivery_due
+         WHERE status = 'pending' GROUP BY receiver
+         UNION ALL
+        SELECT receiver, count(*) FROM waybill_delivery INDEXED BY waybill_delivery_claimed
+         WHERE status = 'claimed' GROUP BY receiver)
+ GROUP BY receiver
     ON CONFLICT (minute, receiver) DO UPDATE SET owed = excluded.owed`
 )
 
-// Sample writes how much is owed, and the size of the file, once a minute. It counts before
-// it takes the write lock, because that can take long.
+// Sample writes how much is owed, and the size of the file, once a minute.
 func (d *database) Sample(ctx context.Context) error {
-	d = d.searching()
-	sampled, err := sqldb.FindOne(ctx, d, "look for a sample", scan.One[bool], sampledSQL, minuteOf(d.now()))
-	if err != nil || sampled {
-		return err
-	}
-	read := func(r scan.Row, into *store.Tally) error { return r.Scan(&into.Receiver, &into.Owed) }
-	counts, err := sqldb.Find(ctx, d, "count what is owed", read, owedOfEachSQL)
-	if err != nil {
-		return err
-	}
-	if err := d.step(ctx, func(s *step) error { return s.writeSample(counts) }); err != nil {
-		return fmt.Errorf("write how much is owed: %w", err)
-	}
-	return nil
-}
-
-// writeSample does nothing if another process was first.
-func (s *step) writeSample(counts []store.Tally) error {
-	minute := minuteOf(s.now)
-	if inserted, err := s.changeRow(sampleSQL, minute); !inserted {
-		return err
-	}
-	for _, count := range counts {
-		if _, err := s.changeRow(sampleOwedSQL, minute, count.Receiver, count.Owed); err != nil {
-			return err
+	_, err := write(ctx, d.searching(), "write how much is owed", func(s *step) (bool, error) {
+		if isFirst, err := s.changeRow(sampleSQL, minuteOf(s.now)); !isFirst {
+			return false, err
 		}
-	}
-	return nil
+		return s.changeRow(sampleOwedSQL, minuteOf(s.now))
+	})
+	return err
 }
 
 // A receiver without a count in a minute with a sample owed nothing.
