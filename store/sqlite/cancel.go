@@ -38,15 +38,8 @@ UPDATE waybill_history SET retried_at = ?1 WHERE delivery_id = ?2 AND outcome = 
 // The followers of a running call are pending, but count as running: see package calls.
 var followersSQL = owedSQL + ` AS f WHERE ` + calls.IsFollower(`waybill_delivery`, `f`)
 
-// hasCallsSQL saves the search for followers in programs without them. A leader has its own mark.
-const hasCallsSQL = `
-SELECT EXISTS (SELECT * FROM waybill_delivery INDEXED BY waybill_delivery_claimed WHERE status = 'claimed' AND leader_id = id)`
-
 // followers returns those of a filter, whatever its status.
 func (s *step) followers(filter store.Filter) ([]int64, error) {
-	if exist, _, err := readRow(s, scan.One[bool], hasCallsSQL); !exist {
-		return nil, err
-	}
 	filter.Status = waybill.Pending
 	where := s.db.deliveryConditions(filter)
 	return collect(s.ctx, s, scan.One[int64], s.db.sql(`SELECT id FROM (`+followersSQL+`) WHERE `+where.SQL()), where.Args...)
