@@ -138,11 +138,11 @@ func lockOldest(s *step, request store.ClaimRequest, kind claimKind) (locked []r
 
 // lockFirst locks the first n candidates that still match and are free, and returns them in their order.
 func lockFirst(s *step, request store.ClaimRequest, kind claimKind, ids []int64, n int) (locked []row, err error) {
-	matching := selection{deliveries, claimColumns, kind.condition + ` AND receiver IN (@receivers)`, argsOf(request), skipLocked}
+	matching := selection{deliveries, owedColumns, kind.condition + ` AND receiver IN (@receivers)`, argsOf(request), skipLocked}
 	for size := n; len(ids) > 0 && len(locked) < n; {
 		some := ids[:min(size, len(ids))]
 		ids = ids[len(some):]
-		found, err := lock(s, scanClaim, matching, some)
+		found, err := lock(s, scanRow, matching, some)
 		if err != nil {
 			return nil, err
 		}

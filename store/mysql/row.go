@@ -43,17 +43,6 @@ func scanRow(r scan.Row, into *row) error {
 		&into.DeliveryID, scan.Time(&into.availableAt), &into.lastError, &into.running, &into.interrupted)
 }
 
-// claimColumns are the columns that a claim and a take need. The other fields of their rows stay empty.
-const claimColumns = `id, receiver, attempts, starts, claimed_by, claimed_at, enqueued_at, cancelled_at IS NOT NULL, @now,
-       due_at`
-
-func scanClaim(r scan.Row, into *row) error {
-	err := r.Scan(&into.place, &into.receiver, &into.attempts, &into.starts, &into.ClaimedBy, scan.Time(&into.ClaimedAt),
-		scan.Time(&into.enqueuedAt), &into.interrupted, scan.Time(&into.now), scan.Shown(&into.dueAt))
-	into.DeliveryID = into.place
-	return err
-}
-
 func placeOf(r row) int64 { return r.place }
 
 func idOfRow(r row) int64 { return r.DeliveryID }
@@ -76,16 +65,13 @@ func (s *step) lockToSettle(filter store.Filter, condition string) ([]row, error
 	return s.lockOwed(column(found, func(k keyedRow) int64 { return k.id }), condition, nil)
 }
 
-// lockClaimed returns the rows that the claims hold, by id.
+// lockClaimed returns the rows that the claims hold, by id. Its condition has the times of the claims, so that it
+// keeps no lock on a row with another claim.
 func (s *step) lockClaimed(claims []waybill.Message, how string) (map[int64]row, error) {
-	found, err := lock(s, scanRow, heldBy(claims, owedColumns, how), column(claims, idOfMessage))
-	return byID(found, idOfRow), err
-}
-
-// heldBy has the times of the claims in its condition, so that it keeps no lock on a row with another claim.
-func heldBy(claims []waybill.Message, columns, how string) selection {
 	times := slices.Compact(column(claims, func(m waybill.Message) int64 { return m.ClaimedAt.UnixMicro() }))
-	return selection{deliveries, columns, `status = 'claimed' AND claimed_at IN (@times)`, named.Args{"times": times}, how}
+	held := selection{deliveries, owedColumns, `status = 'claimed' AND claimed_at IN (@times)`, named.Args{"times": times}, how}
+	found, err := lock(s, scanRow, held, column(claims, idOfMessage))
+	return byID(found, idOfRow), err
 }
 
 func idOfMessage(m waybill.Message) int64 { return m.DeliveryID }
