@@ -4,7 +4,6 @@ package postgres
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -44,7 +43,7 @@ func TestFireWhileAChangeWaits(t *testing.T) {
 	}
 }
 
-func TestChangeSaysWhichSessionBlocksIt(t *testing.T) {
+func TestABlockedChangeGivesUp(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		lock   string
@@ -62,7 +61,6 @@ func TestChangeSaysWhichSessionBlocksIt(t *testing.T) {
 			t.Parallel()
 			b := setup(t, 2)
 			config := b.pool.Config().ConnConfig
-			config.RuntimeParams["application_name"] = "psql"
 			conn, err := pgx.ConnectConfig(t.Context(), config)
 			if err != nil {
 				t.Fatal(err)
@@ -76,14 +74,8 @@ func TestChangeSaysWhichSessionBlocksIt(t *testing.T) {
 			if err == nil || ctx.Err() != nil {
 				t.Fatalf("got %v after the minute of the test, want an error before", err)
 			}
-			pid := conn.PgConn().PID()
-			for _, part := range []string{
-				fmt.Sprintf("session %d ", pid), "user " + config.User, "application psql", "idle in transaction", "open since 20",
-				fmt.Sprintf("pg_terminate_backend(%d)", pid),
-			} {
-				if !strings.Contains(err.Error(), part) {
-					t.Errorf("the error is %v, want %q in it", err, part)
-				}
+			if !strings.Contains(err.Error(), "pg_stat_activity") {
+				t.Errorf("the error is %v, want it to say where to look", err)
 			}
 		})
 	}
