@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 
 	"modernc.org/libc"
@@ -97,7 +98,7 @@ func (c *conn) suspendForeignKeys(ctx context.Context) (restore func(), err erro
 // cutAtDrop cuts off a script's first statement if that is a DROP TABLE, or else all statements before the first one
 // that is. A semicolon inside a trigger does no harm, because a trigger can't drop a table.
 func cutAtDrop(script string) (part, rest string, isDrop bool) {
-	if !mentionsDrop(script) {
+	if !strings.Contains(strings.ToLower(script), "drop") {
 		return script, "", false
 	}
 	isFirst, previous := true, ";"
@@ -115,36 +116,15 @@ func cutAtDrop(script string) (part, rest string, isDrop bool) {
 	return script, "", isDrop
 }
 
-func mentionsDrop(text string) bool {
-	for i := 0; i+4 <= len(text); i++ {
-		if text[i]|0x20 == 'd' && strings.EqualFold(text[i:i+4], "drop") {
-			return true
-		}
-	}
-	return false
-}
+const (
+	spaceOrComment = `[ \t\n\f\r\x{feff}]|--[^\n]*|/\*.*?(?:\*/|$)`
+	quotedText     = `'[^']*'|"[^"]*"|\x60[^\x60]*\x60|\[[^\]]*\]`
+)
 
-// nextToken skips spaces and comments, and returns a quoted text, a run of letters or a single byte.
+var firstToken = regexp.MustCompile(`(?s)^(?:` + spaceOrComment + `)*(` + quotedText + `|[a-zA-Z]+|.|$)`)
+
+// nextToken skips spaces and comments, and returns a quoted text, a run of letters or a single character.
 func nextToken(text string) (token, after string) {
-	for {
-		text = strings.TrimLeft(text, " \t\n\f\r\ufeff")
-		switch {
-		case text == "":
-			return "", ""
-		case strings.HasPrefix(text, "--"):
-			_, text, _ = strings.Cut(text, "\n")
-			continue
-		case strings.HasPrefix(text, "/*"):
-			_, text, _ = strings.Cut(text[2:], "*/")
-			continue
-		case text[0] == '[':
-			_, after, _ = strings.Cut(text, "]")
-		case text[0] == '\'', text[0] == '"', text[0] == '`':
-			_, after, _ = strings.Cut(text[1:], text[:1])
-		default:
-			after = strings.TrimLeftFunc(text, func(r rune) bool { return 'a' <= r|0x20 && r|0x20 <= 'z' })
-			after = text[max(1, len(text)-len(after)):]
-		}
-		return text[:len(text)-len(after)], after
-	}
+	found := firstToken.FindStringSubmatch(text)
+	return found[1], text[len(found[0]):]
 }
