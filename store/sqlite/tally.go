@@ -5,14 +5,17 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
 
+const minuteSQL = `@now / 60000000 * 60000000`
+
 const addTallySQL = `
 INSERT INTO waybill_tally AS t (minute, receiver, succeeded, failed, retried, expired, expired_deliveries, cancelled)
-VALUES (@minute, @receiver, @succeeded, @failed, @retried, @expired, @expired_deliveries, @cancelled)
+VALUES (` + minuteSQL + `, @receiver, @succeeded, @failed, @retried, @expired, @expired_deliveries, @cancelled)
     ON CONFLICT (minute, receiver) DO UPDATE
    SET succeeded = t.succeeded + excluded.succeeded, failed = t.failed + excluded.failed,
        retried = t.retried + excluded.retried, expired = t.expired + excluded.expired,
@@ -22,41 +25,27 @@ func (d *database) AddTally(ctx context.Context, did []store.Tally) error {
 	if len(did) == 0 {
 		return nil
 	}
-	if err := d.step(ctx, func(s *step) error { return s.addTally(did) }); err != nil {
+	var statements []sqldb.Statement
+	for _, t := range did {
+		statements = append(statements, sqldb.Exec(addTallySQL, named.Args{
+			"receiver": t.Receiver, "succeeded": t.Succeeded, "failed": t.Failed, "retried": t.Retried,
+			"expired": t.Expired, "expired_deliveries": t.ExpiredDeliveries, "cancelled": t.Cancelled,
+		}))
+	}
+	if err := d.Write(ctx, statements...); err != nil {
 		return fmt.Errorf("add the figures of %d receivers: %w", len(did), err)
 	}
 	return nil
 }
 
-func (s *step) addTally(did []store.Tally) error {
-	for _, tally := range did {
-		_, err := s.changeRow(addTallySQL, named.Args{
-			"minute":             minuteOf(s.now),
-			"receiver":           tally.Receiver,
-			"succeeded":          tally.Succeeded,
-			"failed":             tally.Failed,
-			"retried":            tally.Retried,
-			"expired":            tally.Expired,
-			"expired_deliveries": tally.ExpiredDeliveries,
-			"cancelled":          tally.Cancelled,
-		})
-		if err != nil {
-			return fmt.Errorf("receiver %s: %w", tally.Receiver, err)
-		}
-	}
-	return nil
-}
-
-func minuteOf(at int64) int64 { return time.UnixMicro(at).Truncate(time.Minute).UnixMicro() }
-
 const (
 	sampleSQL = `
-INSERT INTO waybill_tally (minute, receiver, bytes) SELECT ?1, '', (` + sizeSQL + `)
- WHERE NOT EXISTS (SELECT * FROM waybill_tally WHERE minute = ?1 AND receiver = '')`
+INSERT INTO waybill_tally (minute, receiver, bytes) SELECT ` + minuteSQL + `, '', (` + sizeSQL + `)
+ WHERE NOT EXISTS (SELECT * FROM waybill_tally WHERE minute = ` + minuteSQL + ` AND receiver = '')`
 
 	sampleOwedSQL = `
 INSERT INTO waybill_tally (minute, receiver, owed)
-SELECT ?1, receiver, sum(rows)
+SELECT ` + minuteSQL + `, receiver, sum(rows)
   FROM (SELECT receiver, count(*) AS rows FROM waybill_delivery INDEXED BY waybill_delivery_due
          WHERE status = 'pending' GROUP BY receiver
          UNION ALL
@@ -69,10 +58,10 @@ SELECT ?1, receiver, sum(rows)
 // Sample writes how much is owed, and the size of the file, once a minute.
 func (d *database) Sample(ctx context.Context) error {
 	_, err := write(ctx, d.searching(), "write how much is owed", func(s *step) (bool, error) {
-		if isFirst, err := s.changeRow(sampleSQL, minuteOf(s.now)); !isFirst {
+		if isFirst, err := s.changeRow(sampleSQL); !isFirst {
 			return false, err
 		}
-		return s.changeRow(sampleOwedSQL, minuteOf(s.now))
+		return s.changeRow(sampleOwedSQL)
 	})
 	return err
 }
