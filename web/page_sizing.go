@@ -140,8 +140,8 @@ func (r *request) illustrate(lane *lanePage) (err error) {
 	if lane.halts, err = console.HaltsOf(r.Context(), r.Store, lane.Name()); err != nil {
 		return err
 	}
-	lane.Picture, err = newPicture(lane)
-	return err
+	lane.Picture = newPicture(lane)
+	return nil
 }
 
 // judge returns a lane with the advice for its current load.

@@ -36,7 +36,7 @@ func TestSizingReplaysRecurringBursts(t *testing.T) {
 			}
 			time.Sleep(25 * time.Second)
 		}
-		b.has("/sizing/mail", "With today's 1 worker, the p99 wait comes to 11s", "match the measured ones", "Traffic and backlog", "Worst time")
+		b.has("/sizing/mail", "With today's 1 worker, the p99 wait comes to 11s", "match the measured ones", "Wait by number of workers", "The worst time")
 		b.has("/sizing/mail?wait=3.5s&since=55s&growth=2", "run 6 workers with 3 slots each", "This replays 72 deliveries",
 			"bridge "+identity.FlagsOf(t.Context(), b.store)+" size --live --lane mail --wait 3.5s --since 55s --growth 2</pre>")
 		b.has("/api/sizing/mail?wait=3.5", `"slots_needed":9`, `"disagrees":false`)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"html/template"
 	"math"
 	"slices"
 	"strconv"
@@ -25,7 +24,6 @@ type planData struct {
 	Advice  *planner.Report `json:"advice"`
 	Command string          `json:"command"` // that gives the same advice
 	Sliders []slider        `json:"-"`
-	Leases  template.HTML   `json:"-"` // a chart; empty if relays have a window
 }
 
 // scenario is the load that the URL of a lane's page describes. A preset supplies whatever the URL leaves out.

@@ -17,8 +17,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
@@ -78,16 +76,6 @@ func (b *sizingBundle) has(path string, texts ...string) string {
 		}
 	}
 	return page
-}
-
-// figures returns the value and the note of each tile, by its label.
-func (b *sizingBundle) figures(path string) map[string]string {
-	b.t.Helper()
-	all := map[string]string{}
-	for _, tile := range regexp.MustCompile(`<div class="tile [a-z]*">(.*) <b>(.*)</b> (.*)</div>`).FindAllStringSubmatch(b.has(path), -1) {
-		all[tile[1]] = html.UnescapeString(tile[2] + " | " + tile[3])
-	}
-	return all
 }
 
 func TestSizingMeasured(t *testing.T) {
@@ -223,7 +211,7 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 		if wrong := regexp.MustCompile(`(notice|tile) good`).FindString(measured); wrong != "" {
 			t.Errorf("the page has %q:\n%s", wrong, measured)
 		}
-		if !strings.Contains(measured, `question=today" aria-current`) || !strings.Contains(measured, "Workers running") {
+		if !strings.Contains(measured, `question=today" aria-current`) || !strings.Contains(measured, "Today: ") {
 			t.Errorf("the page doesn't start with today's load and slots:\n%s", measured)
 		}
 		if form := b.has("/sizing/default?question=steady"); !regexp.MustCompile(`name="arrivals" value="0\.(49\d?|5|50\d)"`).MatchString(form) {
@@ -280,9 +268,7 @@ func TestSizingMeasuresALaneThatFallsBehind(t *testing.T) {
 				if math.Abs(lane.Arrivals-1) > 0.2 || lane.Plan.Run != 40 {
 					t.Errorf("measured %g arrivals per second and runs of %g s, want 1 and 40", lane.Arrivals, lane.Plan.Run)
 				}
-				if got := b.figures("/sizing/default?question=steady")["Backlog gone in"]; got != "Never | workers can't keep up" {
-					t.Errorf("the backlog is gone in %q", got)
-				}
+				b.has("/sizing/default?question=steady", "so a backlog never clears")
 			})
 		})
 	}
@@ -318,7 +304,7 @@ func TestSizingKnowsThatLanesShareTheirSlots(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		b.has("/sizing/a", `class="notice bad"`, "for this lane alone")
-		b.has("/sizing/a?question=steady", `class="notice bad"`, "workers can't keep up", "of its 10 slots busy")
+		b.has("/sizing/a?question=steady", `class="notice bad"`, "so a backlog never clears", "of its 10 slots busy")
 	})
 }
 
@@ -393,7 +379,7 @@ func TestSizingWithoutRuns(t *testing.T) {
 		if page := b.has("/sizing/mail"); strings.Contains(page, "ith --no-window") {
 			t.Errorf("the page is about --no-window, although the lane has a window:\n%s", page)
 		}
-		b.has("/sizing/mail?no_window=true", "Queue leases with --no-window", "With --no-window")
+		b.has("/sizing/mail?no_window=true", "With --no-window")
 	})
 }
 
@@ -494,7 +480,7 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 }
 
 // 20 slots finish 40 runs of 500 ms per second, and half of that is left for the 72,000 deliveries of the outage.
-func TestSizingLeadsWithFigures(t *testing.T) {
+func TestSizingForecastsAnOutage(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
@@ -502,15 +488,7 @@ func TestSizingLeadsWithFigures(t *testing.T) {
 			t.Fatal(err)
 		}
 		const path = "/sizing/mail?question=outage&arrivals=20&run=500ms"
-		want := map[string]string{
-			"Slots needed": "34 | 20 running", "Utilization": "50% | after the backlog",
-			"p50 wait": "30m | until a run starts", "p99 wait": "1h | until a run starts",
-			"Backlog gone in": "1h | p99: 1h1m", "Queue lease": "15m | long enough",
-		}
-		if diff := cmp.Diff(want, b.figures(path)); diff != "" {
-			t.Errorf("(-want +got):\n%s", diff)
-		}
-		b.has(path+"&workers=25", ">Today: 20<", ">Planned: 25<", ">Recommended: 34<", ">Deadline<", ">Outage ends<", ">99% of cases<")
+		b.has(path, "Use 34 slots", "takes about 1h (p99: 1h1m)", ">Deadline<", ">Outage ends<", ">99% of cases<")
 	})
 }
 

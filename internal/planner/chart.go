@@ -1,58 +1,54 @@
 package planner
 
 import (
-	"fmt"
-	"math"
-	"time"
+	"strings"
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
-	"github.com/waybill-go/waybill/sizing"
 )
 
-// Chart compares queue leases of different lengths for relays without a window. It shows the number of stale
-// messages, and the time until all deliveries have finished.
-func (r *Report) Chart(points int) (chart plot.Chart, err error) {
-	if r.endless { // draw the backlog alone
-		alone, _ := sizing.Size(r.Load) // it has accepted this load
-		r = &Report{Answer: alone}
+// Chart illustrates the answer. A replay shows the wait by the number of workers, and averages the backlog over time.
+func (r *Report) Chart() plot.Chart {
+	if r.Replay != nil {
+		return r.Replay.workersChart()
 	}
-	most := plot.Limit(1.15*max(r.Lease, min(r.Judged, 3*r.Lease)), 10)
-	rows := float64(r.Load.Backlog)
-	finish := plot.Line{Name: "All finished after", Color: plot.Red}
-	stale := plot.Line{Name: "Stale messages", Color: plot.Red}
-	for i := range points {
-		lease := most * float64(i+1) / float64(points)
-		load := r.Load
-		load.Lease = time.Duration(lease * float64(time.Second))
-		other, err := sizing.Size(load)
-		if err != nil {
-			return chart, err
-		}
-		seconds, messages := other.Finish, float64(other.StaleMessages)
-		if !other.Converges { // leaves a gap in both lines
-			seconds, messages = math.NaN(), math.NaN()
-		}
-		finish.Points = append(finish.Points, plot.Point{X: lease, Y: seconds})
-		stale.Points = append(stale.Points, plot.Point{X: lease, Y: messages})
-	}
-	wait := plot.Line{
-		Name: "Wait with reserve", Color: plot.Blue, Points: []plot.Point{{X: 0, Y: r.Wait}, {X: most, Y: r.Wait}},
-	}
-	chart = plot.Chart{
-		Title:    "Queue leases with --no-window",
-		Subtitle: fmt.Sprintf("The lease has to cover the longest wait in the queue and a reserve, %s in all.", Short(r.Wait)),
-		XLabel:   "Queue lease (seconds)",
-		XMax:     most,
-		Panels: []plot.Panel{
-			{Label: "Seconds", Max: plot.Limit(2*r.Wait, 5), Lines: []plot.Line{wait, finish}},
-			{Label: "Messages", Max: plot.Limit(1.5*rows, 5), Lines: []plot.Line{stale}},
-		},
-		Marks: []plot.Mark{{X: r.Lease, Color: plot.Green, Label: "Recommended: " + Span(r.Lease)}},
-	}
-	if r.Judged != r.Lease {
-		chart.Marks = append(chart.Marks, plot.Mark{
-			X: min(r.Judged, most), Color: plot.Black, Label: "Yours: " + Span(r.Judged),
-		})
+	return r.backlogChart()
+}
+
+// SheetOf returns the chart with the whole answer above it, for a file that has to explain itself. lane may be empty.
+func SheetOf(r *Report, lane string) (plot.Chart, error) {
+	chart, answer := r.Chart(), append(r.answer(), r.Input())
+	chart.Title, chart.Subtitle = answer[0], strings.Join(answer[1:], " ")
+	if lane != "" {
+		chart.Title = "Lane " + lane + ": " + chart.Title
 	}
 	return chart, nil
+}
+
+// Rating returns red if the slots miss the goal, amber if they may miss it, green if they meet it, and "" without a goal.
+func (r *Report) Rating() string {
+	switch {
+	case r.Replay != nil:
+		return r.Replay.rating()
+	case r.endless || r.waitsTooLong() || (r.Within > 0 && r.End > r.Within):
+		return plot.Red
+	case r.TooFewSlots() || r.Saturated || r.AllSlots() < r.advised():
+		return plot.Amber
+	case r.advised() == 0:
+		return ""
+	}
+	return plot.Green
+}
+
+func (p *Replay) rating() string {
+	wait := p.LongWait
+	if p.isDoubtful() && p.isToday() && !p.lacksWork() {
+		wait = p.Today.Measured
+	}
+	switch {
+	case p.Needed == 0 || wait > p.Goal || (p.misses() && !p.isDoubtful()):
+		return plot.Red
+	case p.doubt() != "":
+		return plot.Amber
+	}
+	return plot.Green
 }

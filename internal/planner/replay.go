@@ -182,3 +182,12 @@ func (p *Replay) isClose(measured, replayed float64) bool {
 	const polling = 1.5 // seconds
 	return math.Abs(measured-replayed) <= max(measured/4, min(polling, p.Goal))
 }
+
+// advised returns the workers that the answer names.
+func (p *Replay) advised() int { return cmp.Or(p.Workers, p.workersFor(p.Useful), 1) }
+
+func (p *Replay) withWorkers(workers int) replay.Slots {
+	q := p.question
+	q.processesGiven = false
+	return q.replayed(workers * p.WorkerSlots)
+}

@@ -19,7 +19,7 @@ type Question struct {
 	Outage   time.Duration // the arrivals of this time join the backlog, and all other times count from its end
 	NoWindow bool          // the text also has the lease for relays without a window
 	Live     *Lane         // nil if the load was not measured
-	Running  int           // the slots that the lane has today, which figures and charts compare with; 0 is unknown
+	Running  int           // the slots that the lane has today, which the chart compares with; 0 is unknown
 
 	// Missing says which work the history lacks, if the load's averages come from that history.
 	Missing string
@@ -284,4 +284,21 @@ func (r *Report) Compare() error {
 		r.Table = append(r.Table, row)
 	}
 	return nil
+}
+
+// waits returns the median wait for a slot, and the wait at the confidence. Package sizing only has those of new
+// deliveries, so if there are none, they are the waits of the backlog's own deliveries.
+func (r *Report) waits() (usual, long float64) {
+	if r.question.Load.Arrivals > 0 || r.endless {
+		return r.UsualWait, r.LongWait
+	}
+	wait := func(share float64) float64 {
+		ahead := share * float64(r.Load.Backlog)
+		wait := max(0, ahead-float64(r.Load.Workers)) / r.Load.Drain
+		if r.limit > 0 { // it lets the deliveries of one second start at once
+			wait = max(wait, ahead/r.limit-1)
+		}
+		return wait
+	}
+	return wait(0.5), wait(r.Load.Confidence)
 }

@@ -104,17 +104,6 @@ func (p *Replay) showsWait() bool {
 // isToday reports whether the waits are for the workers and the traffic that the lane really has.
 func (p *Replay) isToday() bool { return p.Slots == p.question.Running && p.Growth == 1 }
 
-// wait returns the one wait that the text, the figures and a failed check all show, and what it is for.
-func (p *Replay) wait() (seconds float64, note string) {
-	switch {
-	case p.Needed == 0:
-		return p.LimitWait, "with any number of workers"
-	case p.isDoubtful() && p.isToday() && !p.lacksWork():
-		return p.Today.Measured, "as measured"
-	}
-	return p.LongWait, "with " + p.givenWorkers()
-}
-
 // workersFor returns how many workers it takes to have that many slots.
 func (p *Replay) workersFor(slots int) int { return (slots + p.WorkerSlots - 1) / p.WorkerSlots }
 

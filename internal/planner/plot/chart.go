@@ -1,5 +1,5 @@
-// Package plot draws charts as SVG. A chart has one or more panels with the same x axis, and a sheet combines several
-// charts into one document. The same input always gives the same bytes.
+// Package plot draws charts as SVG. A chart has one or more panels with the same x axis. The same input always gives the
+// same bytes.
 package plot
 
 import (
@@ -77,14 +77,15 @@ type Mark struct {
 
 // SVG returns the chart as a document.
 func (c Chart) SVG() string {
-	if c.Width == 0 {
-		c.Width = 900 - 2*margin
-		return Sheet{Title: c.Title, Subtitle: c.Subtitle}.document(900, func(on *svg, y float64) float64 {
-			return c.draw(on, margin, y)
-		})
+	on := &svg{}
+	if c.Width > 0 {
+		return on.document(c.Title, c.Subtitle, c.Width, c.draw(on, 0, 0))
 	}
-	out := &svg{}
-	return out.document(c.Title, c.Subtitle, c.Width, c.draw(out, 0, 0))
+	const width, margin = 900, 28
+	c.Width = width - 2*margin
+	y := on.paragraph(margin, margin-10, c.Width, c.Title, style{size: 18, color: Black, bold: true})
+	y = on.paragraph(margin, y+3, c.Width, c.Subtitle, style{size: plain, color: quiet})
+	return on.document(c.Title, c.Subtitle, width, c.draw(on, margin, y+18)+margin-6)
 }
 
 // The layout is in pixels.

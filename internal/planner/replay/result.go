@@ -101,42 +101,6 @@ func (d *Demand) compare(slots Slots, share, from float64, leftOut []Period) Com
 	return Comparison{len(measured), quantile(measured, share), quantile(replayed, share)}
 }
 
-// Course divides the trace into steps of a width. It returns the arrivals per second and the largest backlog of each.
-func (d *Demand) Course(slots Slots, width float64) (arrivals, backlog []float64) {
-	steps := max(1, int(math.Ceil(d.trace.Length/width)))
-	arrivals, backlog = make([]float64, steps), make([]float64, steps)
-	stepOf := func(at float64) int { return min(steps-1, max(0, int(at/width))) }
-	dues, starts := make([]float64, 0, len(d.jobs)), make([]float64, 0, len(d.jobs))
-	for job, start := range d.starts(slots) {
-		dues, starts = append(dues, job.Due), append(starts, start)
-		if d.minutes == nil && job.Due >= 0 {
-			arrivals[stepOf(job.Due)] += d.scale / width
-		}
-	}
-	slices.Sort(dues)
-	due, started := 0, 0
-	for step := range backlog {
-		note := func(at float64) {
-			for started < due && starts[started] <= at {
-				started++
-			}
-			backlog[step] = max(backlog[step], d.scale*float64(due-started))
-		}
-		note(width * float64(step))
-		for due < len(dues) && stepOf(dues[due]) == step {
-			due++
-			note(max(0, dues[due-1]))
-		}
-	}
-	for minute, runs := range d.minutes {
-		arrivals[stepOf(60*float64(minute))] += runs / width
-	}
-	for _, s := range d.coarse(slots) {
-		backlog[stepOf(s.at)] = max(backlog[stepOf(s.at)], s.wait*float64(slots.BesideIdle)/d.meanRun)
-	}
-	return arrivals, backlog
-}
-
 func (d *Demand) coarseQuantile(waiting []slice, share float64) float64 {
 	slices.SortFunc(waiting, func(a, b slice) int { return cmp.Compare(b.wait, a.wait) })
 	mayBeLate := (1 - share) * sum(d.minutes)

@@ -17,13 +17,13 @@ func TestChartsAgreeWithTheAnswer(t *testing.T) {
 	t.Parallel()
 	for seed := range soak.Size(60, 2000) {
 		q := randomQuestion(seed)
-		if err := checkCharts(t, q, mustAnswer(t, q)); err != nil {
+		if err := checkChart(q, mustAnswer(t, q)); err != nil {
 			t.Errorf("%s --rate %v: %v", q.Command(), q.Load.Drain, err)
 		}
 	}
 }
 
-func checkCharts(t *testing.T, q Question, r *Report) error {
+func checkChart(q Question, r *Report) error {
 	sheet, err := SheetOf(r, "")
 	if svg := sheet.SVG(); err != nil || strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") {
 		return fmt.Errorf("%v, or a number in the SVG is not finite", err)
@@ -33,7 +33,7 @@ func checkCharts(t *testing.T, q Question, r *Report) error {
 		_, name, _ := strings.Cut(label, "(")
 		return map[string]float64{"milliseconds)": 0.001, "seconds)": 1, "minutes)": 60, "hours)": hour, "days)": day}[name]
 	}
-	if backlog := sheet.Charts[0]; r.Load.Backlog > 0 && !r.Endless() {
+	if backlog := sheet; r.Load.Backlog > 0 && !r.Endless() {
 		band := backlog.Panels[0].Areas[0]
 		for want, points := range map[float64][]plot.Point{r.End: band.Lower, r.LatestEnd: band.Upper} {
 			last := points[len(points)-1]
@@ -41,21 +41,6 @@ func checkCharts(t *testing.T, q Question, r *Report) error {
 				return fmt.Errorf("the backlog goes from %v to %v, want it gone after %v s", points[0], last, want)
 			}
 		}
-	}
-	waits := sheet.Charts[1].Panels[0]
-	points := waits.Lines[0].Points
-	for i := 1; i < len(points); i++ {
-		if points[i].Y > points[i-1].Y*(1+1e-6) {
-			return fmt.Errorf("the wait rises with more slots, from %v to %v", points[i-1], points[i])
-		}
-	}
-	if q.Load.Drain > 0 || len(points) == 0 {
-		return nil // with a given throughput, the command can't be asked about other slots
-	}
-	point := points[len(points)/2]
-	q.Load.Workers, q.Within = int(point.X), 0
-	if _, want := mustAnswer(t, q).waits(); !near(point.Y*unitOf(waits.Label), want) {
-		return fmt.Errorf("%v slots wait %v %s in the chart, and %v s in the answer", point.X, point.Y, waits.Label, want)
 	}
 	return nil
 }
