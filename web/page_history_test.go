@@ -297,7 +297,7 @@ func TestPauseAKeyFromThePageOfItsReceiver(t *testing.T) {
 func TestSizingBeginsWithTheBacklogOfItsLane(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.fire(120, order)
-		b.shows(b.get("rita", "sizing/crm"), 200, "--backlog 120 ")
+		b.shows(b.get("rita", "sizing/crm"), 200, "a backlog of 120 deliveries")
 	})
 }
 

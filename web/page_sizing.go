@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -54,14 +53,8 @@ func (l *lanePage) Wait() float64 { return max(l.OldestWait, l.WaitP99) }
 
 // Measurements returns what is measured on the lane, as the command prints it.
 func (l *lanePage) Measurements() []string {
-	if l.Plan == nil {
-		return planner.Measurements(&l.laneData.Lane, nil)
-	}
 	return planner.Measurements(&l.laneData.Lane, l.Plan.Advice)
 }
-
-// Timeouts returns the advice for the options of the lane's receivers.
-func (l *lanePage) Timeouts() []string { return planner.Timeouts(l.Advice) }
 
 // Warnings returns what the measurements say, and the answer for a scenario would hide. A replay already accounts for
 // the lane's limits and its load.
@@ -109,46 +102,24 @@ func lane(r *request) (any, error) {
 	}
 	since, badSince := r.since(running.Now, time.Time{})
 	until, badUntil := r.until(running.Now)
+	if err := cmp.Or(badSince, badUntil); err != nil {
+		return nil, err
+	}
 	lane := r.judge(r.PathValue("lane"), running, since, until)
 	r.shareTraffic(lane)
-	err = r.plan(lane, r.asksForReplay(), cmp.Or(badSince, badUntil))
-	if err == nil && !r.api {
-		err = r.illustrate(lane)
-	}
-	if r.api || statusOf(err) != http.StatusBadRequest {
+	if err := r.plan(lane, r.asksForReplay()); err != nil || r.api {
 		return lane, err
 	}
-	if lane.Form.Refusal = err.Error(); badSince != nil {
-		lane.Form.SinceMistake = strings.TrimPrefix(badSince.Error(), "since="+lane.Form.Since+": ")
-	}
-	if badSince != nil || lane.Form.check() != nil {
-		lane.Form.Refusal = "Correct the marked input below to get an answer."
-	}
-	return lane, nil
-}
-
-// status makes a page that keeps its form instead of an answer count as a refusal.
-func (l *lanePage) status() int {
-	if l.Form.Refusal != "" {
-		return http.StatusBadRequest
-	}
-	return http.StatusOK
-}
-
-// illustrate adds what only the page shows.
-func (r *request) illustrate(lane *lanePage) (err error) {
-	if lane.halts, err = console.HaltsOf(r.Context(), r.Store, lane.Name()); err != nil {
-		return err
-	}
+	lane.halts, err = console.HaltsOf(r.Context(), r.Store, lane.Name())
 	lane.Picture = newPicture(lane)
-	return nil
+	return lane, err
 }
 
 // judge returns a lane with the advice for its current load.
 func (r *request) judge(name string, running ops.Measurement, since, until time.Time) *lanePage {
 	source := planner.FromLane(r.Context(), r.Store, name, running, since, until)
 	question := source.Question()
-	report, err := planner.Answer(r.Context(), source, planner.Request{Question: question, AveragesOnly: true})
+	report, err := planner.Answer(r.Context(), planner.Source{}, planner.Request{Question: question})
 	lane := &laneData{Lane: *question.Live, QueueLease: running.Lease.Seconds(), Advice: report}
 	switch {
 	case err == nil:
@@ -164,36 +135,32 @@ func (r *request) judge(name string, running ops.Measurement, since, until time.
 	return &lanePage{laneData: lane, AsynqQueue: running.AsynqQueue, source: source}
 }
 
-// plan reads the form and answers it. Unless the URL names a period, a lane with too few runs gets the form for averages.
-func (r *request) plan(l *lanePage, replays bool, badSince error) error {
-	l.Form = r.readScenario(l.source.Question(), replays)
-	if err := cmp.Or(l.Form.check(), badSince); err != nil {
-		return err
-	}
-	if r.FormValue("since")+r.FormValue("until") != "" && !replays {
+// plan reads the form and answers it. Unless the URL names a period, a lane that can't be replayed gets the form for averages.
+func (r *request) plan(l *lanePage, replays bool) error {
+	measured := l.source.Question()
+	l.Form = r.readScenario(measured, replays)
+	hasPeriod := l.Form.Since+l.Form.Until != ""
+	source, req := planner.Source{}, l.Form.averages(measured)
+	if replays {
+		source, req = l.source, l.Form.replay(measured)
+	} else if hasPeriod {
 		return refuse("since and until replay what happened, but the other parameters describe another load: remove one")
 	}
-	form, req := l.Form, l.Form.request(l.source.Question())
-	report, err := planner.Answer(r.Context(), l.source, req)
+	report, err := planner.Answer(r.Context(), source, req)
 	switch tooFew := errors.Is(err, traffic.ErrTooFew); {
-	case tooFew && form.Since+form.Until == "":
-		return r.plan(l, false, nil)
+	case replays && !hasPeriod && (tooFew || errors.Is(err, planner.ErrIdle)):
+		return r.plan(l, false)
 	case !tooFew && errors.As(err, new(planner.HistoryError)):
 		return err
 	case errors.Is(err, sizing.ErrNoDrain):
 		return refuse("enter the number of slots, or a deadline to calculate them for")
 	case err != nil:
-		return refuse("%s", inFields(err.Error()))
+		return refuse("%w", err)
 	}
-	l.Plan = &planData{
-		Sliders: form.inputs, Backlog: req.Scenario.Load.Backlog, Workers: req.Load.Workers, Run: form.value("run"),
-		Advice: report, Command: req.Scenario.Command(),
+	report.Live = nil // the lane has the same values
+	l.Plan = &planData{Backlog: req.Load.Backlog, Workers: req.Load.Workers, Run: l.Form.values["run"], Advice: report}
+	if replays && r.api && l.Advice != nil {
+		return r.replayToday(l, req.Wait)
 	}
-	form.reachSlots(report.Slots)
-	if !replays {
-		return nil
-	}
-	form.reachSlots(report.Replay.Workers * report.Replay.WorkerSlots)
-	l.Plan.Command = console.Advise(r.Context(), r.Store, l.replayCommand(req))
-	return r.replayToday(l, req)
+	return nil
 }

@@ -3,14 +3,10 @@ package web
 import (
 	"database/sql"
 	"fmt"
-	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
 // addRuns adds runs that ended an hour ago to the history.
@@ -76,27 +72,4 @@ func TestSizingTrustsTheAveragesOfAShortRetention(t *testing.T) {
 		}
 		b.has("/api/sizing/mail?wait=5", `"doubt":"The history lacks all 500 deliveries`)
 	})
-}
-
-func TestSizingNamesFieldsInsteadOfFlags(t *testing.T) {
-	t.Parallel()
-	notProse, flag := regexp.MustCompile(`<pre>.*</pre>|<[^>]*>|--no-window`), regexp.MustCompile(`.{0,60} \(?--[a-z]+`)
-	for _, lostAgo := range []time.Duration{0, time.Hour, 12 * time.Hour} {
-		bubble.Run(t, lostAgo.String(), func(t *testing.T) {
-			b := setupSizing(t)
-			b.addRuns(100, time.Second)
-			if lostAgo > 0 {
-				b.exec(fmt.Sprintf("INSERT INTO waybill_tally (minute, receiver, succeeded) VALUES (%d, 'mail.receipt', 500)",
-					time.Now().Add(-lostAgo).Truncate(time.Minute).UnixMicro()))
-			}
-			time.Sleep(time.Hour)
-			pages := b.get(http.StatusBadRequest, "/sizing/mail?backlog=100&within=1s&workers=0")
-			for _, path := range []string{"", "/mail", "/mail?wait=0&workers=2", "/mail?question=steady", "/mail?backlog=100&within=7s"} {
-				pages += b.get(http.StatusOK, "/sizing"+path)
-			}
-			if found := flag.FindAllString(notProse.ReplaceAllString(pages, " "), -1); found != nil {
-				t.Errorf("the pages name flags: %q", found)
-			}
-		})
-	}
 }

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -10,16 +9,15 @@ import (
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
 	traffic "github.com/waybill-go/waybill/internal/planner/replay"
-	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
-// replayInputs are the sliders that apply to recorded traffic. Any other one describes a load by its averages.
+// replayInputs are the inputs that apply to recorded traffic. Any other one describes a load by its averages.
 var replayInputs = []string{"workers", "wait", "growth", "receiver_count", "processes"}
 
 // asksForReplay reports whether the URL is about the lane's recorded traffic.
 func (r *request) asksForReplay() bool {
 	has := func(name string) bool { return r.FormValue(name) != "" }
-	if slices.ContainsFunc(sliders, func(s slider) bool { return has(s.Name) && !slices.Contains(replayInputs, s.Name) }) {
+	if slices.ContainsFunc(planInputs, func(in planInput) bool { return has(in.name) && !slices.Contains(replayInputs, in.name) }) {
 		return false
 	}
 	explicit := has("wait") || has("since") || has("until")
@@ -32,7 +30,7 @@ func (r *request) asksForReplay() bool {
 	return explicit || len(r.given) == 0
 }
 
-// sharedTrace keeps a large trace for a minute, so that neither a slider nor the page's refresh reads it again.
+// sharedTrace keeps a large trace for a minute, so that neither the form nor the page's refresh reads it again.
 type sharedTrace struct{ *traffic.Trace }
 
 func (t sharedTrace) lifetime() time.Duration {
@@ -83,35 +81,11 @@ func (r *request) shareTraffic(l *lanePage) {
 }
 
 // replayToday adds a replay to the lane's own advice, which is always for today's slots and traffic.
-func (r *request) replayToday(l *lanePage, planned planner.Request) (err error) {
-	if l.Advice == nil {
-		return nil
-	}
+func (r *request) replayToday(l *lanePage, wait time.Duration) (err error) {
 	today := planner.Request{Question: l.source.Question()}
-	today.Wait = planned.Wait
-	isSame := planned.Growth == 1 && planned.Load.Workers == today.Load.Workers && planned.Workers == today.Workers
-	if !r.api || (isSame && !planned.Given("processes")) { // the page only takes the leases and timeouts from this advice
-		today.Reuse = l.Plan.Advice.Replay
-	}
+	today.Wait = wait
 	if l.Advice, err = planner.Answer(r.Context(), l.source, today); err == nil {
 		l.Advice.Live = nil // the lane has the same values
 	}
 	return err
-}
-
-func (l *lanePage) replayCommand(q planner.Request) string {
-	text := "bridge size --live --lane " + escape.Shell(l.Name())
-	add := func(applies bool, flag string, value any) {
-		if applies {
-			text += fmt.Sprintf(" --%s %v", flag, value)
-		}
-	}
-	add(q.Wait > 0, "wait", planner.Span(q.Wait.Seconds()))
-	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
-	add(l.Form.Until != "", "until", escape.Shell(l.Form.Until))
-	add(q.Growth != 1, "growth", q.Growth)
-	add(q.Load.Workers != q.Running || (q.Given("processes") && q.Given("slots")), "slots", q.Load.Workers)
-	add(q.Receivers > 1 || q.Receivers != l.source.Question().Receivers, "receiver-count", q.Receivers)
-	add(q.Given("processes"), "processes", q.Processes)
-	return text
 }

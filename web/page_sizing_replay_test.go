@@ -14,7 +14,6 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
-	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -37,8 +36,7 @@ func TestSizingReplaysRecurringBursts(t *testing.T) {
 			time.Sleep(25 * time.Second)
 		}
 		b.has("/sizing/mail", "With today's 1 worker, the p99 wait comes to 11s", "match the measured ones", "Wait by number of workers", "The worst time")
-		b.has("/sizing/mail?wait=3.5s&since=55s&growth=2", "run 6 workers with 3 slots each", "This replays 72 deliveries",
-			"bridge "+identity.FlagsOf(t.Context(), b.store)+" size --live --lane mail --wait 3.5s --since 55s --growth 2</pre>")
+		b.has("/sizing/mail?wait=3.5s&since=55s&growth=2", "run 6 workers with 3 slots each", "This replays 72 deliveries")
 		b.has("/api/sizing/mail?wait=3.5", `"slots_needed":9`, `"disagrees":false`)
 		for _, query := range []string{"", "question=today", "question=growth&growth=2"} {
 			if strings.Contains(b.get(http.StatusOK, "/api/sizing/mail?"+query), "wait_goal_seconds") {
@@ -117,11 +115,11 @@ func TestSizingTreatsSlotsAndProcessesAsTheirFlags(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := sizedLane(t, "healthy")
 		for query, want := range map[string][]string{
-			"workers=10&processes=1": {"Run 1 worker with 10 slots", "--slots 10 --processes 1</pre>"},
-			"workers=40&processes=2": {"Run 1 worker with 20 slots", "--slots 40 --processes 2</pre>", `name="processes" value="2"`},
-			"workers=40&processes=":  {"Run 2 workers with 5 slots", "--slots 40</pre>", `name="processes" value=""`},
-			"workers=0&processes=":   {"Run 2 workers with 5 slots", "Enter 0 for the slots to have them calculated."},
-			"processes=1":            {"Run 2 workers with 5 slots", "--wait 5s --processes 1</pre>"},
+			"workers=10&processes=1": {"Run 1 worker with 10 slots"},
+			"workers=40&processes=2": {"Run 1 worker with 20 slots", `name="processes" value="2"`},
+			"workers=40":             {"Run 2 workers with 5 slots"},
+			"workers=0":              {"Run 2 workers with 5 slots", "Enter 0 for the slots to have them calculated."},
+			"processes=1":            {"Run 2 workers with 5 slots"},
 		} {
 			b.has("/sizing/mail?question=today&"+query, want...)
 		}

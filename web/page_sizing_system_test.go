@@ -37,45 +37,28 @@ func TestSizingFollowsItsForm(t *testing.T) {
 		tab.Eval(fmt.Sprintf(`{ const input = document.querySelector(%q); input.value = %q;
 			input.dispatchEvent(new Event("input", {bubbles: true})) }`, selector, value))
 	}
-	curve := func() any { return tab.Eval(`document.querySelector("#backlog-chart svg svg polyline").outerHTML`) }
-	enter("#within-slider", "3600")
+	curve := func() any { return tab.Eval(`document.querySelector("#chart svg svg polyline").outerHTML`) }
+	enter("#within", "1h")
 	tab.WaitFor("Use 10 slots to finish within 1h.")
 	before := curve()
-	enter("#workers-slider", "5")
+	enter("#workers", "5")
 	tab.WaitFor("With 5 slots, 100,000 deliveries finish in about 1h40m")
-	tab.WaitFor("Planned: 5")
 	if curve() == before {
 		t.Error("the backlog's curve hasn't moved")
 	}
 
-	enter("#outage", "soon")
-	tab.WaitFor("Correct the marked input")
-	if got := tab.Eval(`document.querySelector("#outage[aria-invalid=true] ~ .mistake").textContent`); got == "" {
-		t.Error("the field doesn't say what is wrong")
-	}
-	if *screenshots != "" {
-		save(t, filepath.Join(*screenshots, "sizing-mistake.webp"), tab)
-	}
-	enter("#outage", "")
-	tab.WaitFor("enter a value, or 0")
-	enter("#outage", "0")
+	enter("#within", "soon")
+	tab.WaitFor("within=soon")
 	enter("#within", "1h30m")
 	tab.WaitFor("to finish within 1h30m.")
-	poll.Until(t, "the slider to follow its field", func() bool { return tab.Eval(`document.querySelector("#within-slider").value`) == "5400" })
-	tab.Click("Relays run with")
-	tab.WaitFor("Queue lease (seconds)")
 
 	// The address alone brings the scenario back.
-	const answer = `document.querySelector("#answer").innerText + document.querySelector("#notes pre").innerText`
+	const answer = `document.querySelector("#answer").innerText`
 	want, address := tab.Eval(answer), tab.Eval("location.href").(string)
 	other := tab.NewPage(browser.Options{})
 	other.Open(address)
 	if got := other.Eval(answer); got != want {
 		t.Errorf("%s shows %q, want %q", address, got, want)
-	}
-	file := `atob(document.querySelector("a[download]").href.split(",")[1])`
-	if svg := other.Eval(file).(string); !strings.Contains(svg, "Lane mail: Use 7 slots to finish within 1h30m.") {
-		t.Errorf("the download is %.400s", svg)
 	}
 	for _, fault := range tab.Faults() {
 		if !strings.Contains(fault, "400") { // for the wrong input
@@ -94,7 +77,7 @@ func TestSizingWithoutJavaScript(t *testing.T) {
 	tab.Type("5")
 	tab.Submit()
 	tab.WaitFor("Use 56 slots to keep up with 50 deliveries/s.")
-	tab.WaitFor("Recommended: 56")
+	tab.WaitFor("56 slots (recommended)")
 }
 
 // The flag -screenshots also saves these pages.

@@ -149,7 +149,7 @@ func TestSizingReadsLimitsAndReceivers(t *testing.T) {
 				logger, _ := logtest.New()
 				running.Go(func() { _ = bridge.Run(ctx, b.store, local.New(), bridge.Options{Logger: logger}) })
 				time.Sleep(101500 * time.Millisecond)
-				b.has("/sizing/default?question=steady", append(test.want, "--receiver-count 3")...)
+				b.has("/sizing/default?question=steady", test.want...)
 			})
 		})
 	}
@@ -190,7 +190,7 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 		saysFirst := func(path, want string) string {
 			page := b.has(path)
 			_, first, _ := strings.Cut(page, `class="notice`)
-			if first, _, _ = strings.Cut(first, "</p>"); !strings.Contains(first, want) {
+			if first, _, _ = strings.Cut(first, "</"); !strings.Contains(first, want) {
 				t.Errorf("GET %s: the first notice is %q", path, first)
 			}
 			return page
@@ -208,7 +208,7 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 		saysFirst("/sizing", waiting)
 		b.has("/sizing/default", waiting)
 		measured, _, _ := strings.Cut(saysFirst("/sizing/default", "the limit of partner alone"), `<form id="scenario"`)
-		if wrong := regexp.MustCompile(`(notice|tile) good`).FindString(measured); wrong != "" {
+		if wrong := regexp.MustCompile(`notice good`).FindString(measured); wrong != "" {
 			t.Errorf("the page has %q:\n%s", wrong, measured)
 		}
 		if !strings.Contains(measured, `question=today" aria-current`) || !strings.Contains(measured, "Today: ") {
@@ -338,7 +338,6 @@ func TestSizingIsNotGreenWhileNothingIsDelivered(t *testing.T) {
 	})
 }
 
-// A browser leaves an unchecked box out of the URL, which would mean "as the relays run now".
 func TestSizingCanAskAboutTurningTheWindowOn(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -347,8 +346,8 @@ func TestSizingCanAskAboutTurningTheWindowOn(t *testing.T) {
 		if err := b.store.Heartbeat(t.Context(), relay); err != nil {
 			t.Fatal(err)
 		}
-		b.has("/sizing/mail", `name="no_window" value="false">`, `name="no_window" value="true" checked>`, "--lease 10m --no-window</pre>")
-		b.has("/sizing/mail?no_window=false", `name="no_window" value="false" checked>`, "--lease 10m</pre>")
+		b.has("/sizing/mail", "With --no-window: A queue lease of 600s")
+		b.has("/sizing/mail?no_window=false", `name="no_window" value="false"`, "long enough, because a backlog waits in the database")
 	})
 }
 
@@ -375,7 +374,7 @@ func TestSizingWithoutRuns(t *testing.T) {
 		b := setupSizing(t)
 		b.has("/sizing", "not measured")
 		b.has("/sizing/mail", "a measurement needs 30 runs, and this lane has finished 0 runs", "start with examples",
-			`min="0" max="40000" step="100" value="10000"`, `name="workers" value="20"`)
+			`name="backlog" value="10000"`, `name="workers" value="20"`)
 		if page := b.has("/sizing/mail"); strings.Contains(page, "ith --no-window") {
 			t.Errorf("the page is about --no-window, although the lane has a window:\n%s", page)
 		}
@@ -384,12 +383,12 @@ func TestSizingWithoutRuns(t *testing.T) {
 }
 
 // The advice is that of the command size, for the same values.
-func TestSizingSliders(t *testing.T) {
+func TestSizingInputs(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
 		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1s&no_window=true", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
-			"15,886 deliveries start before", "The last message waits about 23m20s", "bridge size --backlog 28000 --slots 20 --run 1s --within 30m --receiver-count 1 --lease 15m --no-window")
+			"15,886 deliveries start before", "The last message waits about 23m20s")
 		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 			t.Errorf("the page has %q, which its policy forbids", inline)
 		}
@@ -400,38 +399,13 @@ func TestSizingSliders(t *testing.T) {
 				t.Errorf("%s of a chart is not in charts.css, so it stays the same in the dark", color)
 			}
 		}
-		for _, query := range []string{"backlog=-1", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1s", "run=0", "within=0&workers=0", "p50=1s", "outage=1h", "rate_limit=-1", "processes=-1", "no_window=2", "question=why", "growth=0", "cv=-1", "arrivals=-1", "backlog=1000000&workers=1&run=1h"} {
+		for _, query := range []string{"backlog=-1", "backlog=28.000", "workers=2.5", "since=soon", "backlog=1e9", "backlog=NaN", "workers=many", "run=-1s", "run=0", "within=0&workers=0", "p50=1s", "outage=1h", "rate_limit=-1", "processes=-1", "no_window=2", "question=why", "growth=0", "cv=-1", "arrivals=-1", "backlog=1000000&workers=1&run=1h"} {
 			b.get(http.StatusBadRequest, "/sizing/mail?"+query)
 		}
 		if page := b.has("/sizing/mail?backlog=0&no_window=true"); regexp.MustCompile(`[", ]NaN`).MatchString(page) {
 			t.Errorf("the charts of an empty lane have NaN:\n%s", page)
 		}
 		b.get(http.StatusNotFound, "/sizing/crm")
-	})
-}
-
-func TestSizingShowsABadValueBesideItsField(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupSizing(t)
-		for query, want := range map[string]string{
-			"backlog=28.000": "thousands or a fraction", "backlog=": "enter a value", "workers=2.5": "whole number",
-			"run=": "enter a value", "within=30": "unit", "receiver_count=1.5": "whole number", "growth=1,5": "decimal point",
-			"processes=1e9": "out of range", "since=soon": "write",
-		} {
-			name, typed, _ := strings.Cut(query, "=")
-			page := b.get(http.StatusBadRequest, "/sizing/mail?arrivals=7&"+query)
-			_, mistake, _ := strings.Cut(page, `<p id="`+name+`-mistake"`)
-			mistake, _, _ = strings.Cut(mistake, "</p>")
-			keepsForm := strings.Contains(page, `name="`+name+`" value="`+typed+`"`) && strings.Contains(page, `name="arrivals" value="7"`)
-			if !strings.Contains(mistake, want) || !keepsForm || strings.Contains(page, "Slots needed") {
-				t.Errorf("%s: the field says %q, want %q, the form as it was typed (%t) and no answer", query, mistake, want, keepsForm)
-			}
-			if name != "within" { // the API has seconds
-				b.get(http.StatusBadRequest, "/api/sizing/mail?"+query)
-			}
-		}
-		b.has("/sizing/mail?backlog=28,000&cv=50%25&processes=", "--backlog 28000", "--cv 0.5")
 	})
 }
 
@@ -444,8 +418,8 @@ func TestSizingAddsWorkersOfTodaysSize(t *testing.T) {
 		if err := b.store.Heartbeat(t.Context(), worker); err != nil {
 			t.Fatal(err)
 		}
-		b.has("/sizing/mail?question=steady&arrivals=50&run=1s&receiver_count=3", "run 10 workers with 8 slots each", "--worker-slots 8")
-		b.has("/sizing/mail?question=steady&arrivals=50&run=1s&receiver_count=3&processes=1", "Use 58 slots", "--processes 1")
+		b.has("/sizing/mail?question=steady&arrivals=50&run=1s&receiver_count=3", "run 10 workers with 8 slots each")
+		b.has("/sizing/mail?question=steady&arrivals=50&run=1s&receiver_count=3&processes=1", "Use 58 slots")
 	})
 }
 
@@ -461,18 +435,17 @@ func TestSizingAnswersThePlanner(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.has(path+"&workers=87", append(strings.Split(inFields(strings.Join(slices.Concat(want.Paragraphs()...), "\n")), "\n"),
-			"bridge size --backlog 50000 --arrivals 10 --slots 87 --run 2s --within 30m")...)
+		b.has(path+"&workers=87", slices.Concat(want.Paragraphs()...)...)
 		b.has(path, "Use 87 slots to finish within 30m.", "With 20 slots, deliveries arrive at least as fast")
 		b.has("/api"+path, `"slots_needed"`, `"latest_end_seconds"`)
 		b.has("/sizing/mail?backlog=100&run=10m", "Allow more time")
 		for query, want := range map[string][]string{ // TestPlannersQuestions of package cli has these commands
-			"backlog=0&within=0&arrivals=50":                              {"Use 56 slots to keep up with 50 deliveries/s.", "size --arrivals 50 --run 1s "},
+			"backlog=0&within=0&arrivals=50":                              {"Use 56 slots to keep up with 50 deliveries/s."},
 			"backlog=200000&arrivals=20/s&within=6h":                      {"Use 33 slots", "up to 1h41m"},
-			"backlog=100000&p50=1s&p99=20s&within=1h":                     {"Use 38 slots", "size --backlog 100000 --p50 1s --p99 20s --within 1h"},
-			"backlog=1e5&run=0.3s&rate_limit=20&within=1h":                {"You need 28/s", "--rate-limit 20 "},
-			"backlog=0&outage=1h&arrivals=20&run=0.5s":                    {"Use 34 slots", "outage's 72,000 deliveries", "--outage 1h"},
-			"backlog=0&within=0&arrivals=50&receiver_count=3&processes=4": {"Use 64 slots", "--receiver-count 3 --processes 4"},
+			"backlog=100000&p50=1s&p99=20s&within=1h":                     {"Use 38 slots"},
+			"backlog=1e5&run=0.3s&rate_limit=20&within=1h":                {"You need 28/s"},
+			"backlog=0&outage=1h&arrivals=20&run=0.5s":                    {"Use 34 slots", "outage's 72,000 deliveries"},
+			"backlog=0&within=0&arrivals=50&receiver_count=3&processes=4": {"Use 64 slots"},
 		} {
 			b.has("/sizing/mail?workers=0&"+query, want...)
 		}
@@ -497,24 +470,23 @@ func TestSizingPresetsShowOnlyTheirInputs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
 		for query, want := range map[string]string{
-			"question=today":                 "workers arrivals run",
+			"question=today":                 "workers backlog within arrivals run",
 			"question=burst":                 "workers backlog within arrivals run",
 			"question=outage":                "workers outage within arrivals run",
 			"question=growth":                "workers growth arrivals run",
-			"question=today&rate_limit=5":    "workers arrivals run rate_limit",
+			"question=today&rate_limit=5":    "workers backlog within arrivals run rate_limit",
 			"backlog=5&outage=1s&arrivals=1": "workers backlog outage within arrivals run",
 		} {
-			shown, folded, _ := strings.Cut(b.has("/sizing/mail?"+query), "<details>")
+			shown := b.has("/sizing/mail?" + query)
 			var got []string
 			for _, input := range regexp.MustCompile(`type="text" id="(\w+)"`).FindAllStringSubmatch(shown, -1) {
 				got = append(got, input[1])
 			}
-			if strings.Join(got, " ") != want || len(got)+strings.Count(folded, `type="text"`) != len(sliders) {
-				t.Errorf("%s shows %v, want %s and the others folded away", query, got, want)
+			if strings.Join(got, " ") != want {
+				t.Errorf("%s shows %v, want %s", query, got, want)
 			}
 		}
-		b.has("/sizing/mail?p99=20s", "<details open>")
-		b.has("/sizing/mail?question=growth&arrivals=0.1", "--arrivals 0.3 ")
+		b.has("/sizing/mail?question=growth&arrivals=0.1", "arrivals of 18/min")
 		b.has("/api/sizing/mail", `"backlog":10000`, `"within_seconds":1800`)
 	})
 }

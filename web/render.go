@@ -85,7 +85,6 @@ var functions = template.FuncMap{
 	"gauge":    newGauge,
 	"remedies": remedies,
 	"length":   planner.Length,
-	"inFields": inFields,
 
 	// For lists and for a delivery's page.
 	"word":         command.Word,
@@ -214,8 +213,6 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		p.Error = errorText(err.Error(), r.typed())
 		p.Status = status
 		p.Refresh = status >= 500 && r.Method == http.MethodGet
-	} else if form, ok := data.(interface{ status() int }); ok {
-		status = form.status()
 	}
 	if status == http.StatusBadRequest && p.Action != nil { // the user corrects the form
 		name, p.Data = r.view.name, &changeData{Action: p.Action.name, Fields: r.Form, Set: r.FormValue("set"), Token: r.FormValue("token")}

@@ -87,13 +87,13 @@ func checkAgreement(t *testing.T, loads, steadyRows int) {
 				if waits && (q.Within == 0 || near(got.Finish, r.End)) {
 					agree++
 				} else {
-					t.Logf("%s: the end is %.0f, not %.0f; the waits are %.2f and %.2f, not %.2f and %.2f",
-						q.Command(), got.Finish, r.End, got.UsualWait, got.LongWait, r.UsualWait, r.LongWait)
+					t.Logf("%+v: the end is %.0f, not %.0f; the waits are %.2f and %.2f, not %.2f and %.2f",
+						q, got.Finish, r.End, got.UsualWait, got.LongWait, r.UsualWait, r.LongWait)
 				}
 				if r.RateNeeded > 0 { // follow the advice
 					q.Load.RateLimit, q.Load.Workers = r.RateNeeded, r.Slots
 					if r, err = fromAverages(q); err != nil || r.TooFewSlots() {
-						t.Fatalf("%s: the advice is not enough: %v", q.Command(), err)
+						t.Fatalf("%+v: the advice is not enough: %v", q, err)
 					}
 					got = simulated(t, q, r, seed, steadyRows)
 				}

@@ -18,7 +18,7 @@ func TestChartsAgreeWithTheAnswer(t *testing.T) {
 	for seed := range soak.Size(60, 2000) {
 		q := randomQuestion(seed)
 		if err := checkChart(q, mustAnswer(t, q)); err != nil {
-			t.Errorf("%s --rate %v: %v", q.Command(), q.Load.Drain, err)
+			t.Errorf("%+v: %v", q, err)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func forRandomQuestions(t *testing.T, check func(q Question, r *Report) error) {
 		q := randomQuestion(seed)
 		if err := check(q, mustAnswer(t, q)); err != nil {
 			if failures++; failures <= 5 {
-				t.Errorf("%s --rate %v: %v", q.Command(), q.Load.Drain, err)
+				t.Errorf("%+v: %v", q, err)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func mustAnswer(t *testing.T, q Question) *Report {
 	t.Helper()
 	r, err := fromAverages(q)
 	if err != nil {
-		t.Fatalf("%s: %v", q.Command(), err)
+		t.Fatalf("%+v: %v", q, err)
 	}
 	return r
 }

@@ -41,19 +41,12 @@ type Request struct {
 	Question
 	Growth float64                 // multiplies the traffic; 0 means 1
 	Given  func(input string) bool // reports whether the user has chosen an input, by the name of its flag; may be nil
-	Reuse  *Replay                 // from an earlier answer, to save the time of another one
 
-	// The command, its JSON, the page and the API differ in the following ways, and scripts rely on that.
-
-	// AveragesOnly leaves the history unread. The dashboard sets it for a rate limit, and its API also for growth alone.
-	AveragesOnly bool
 	// CurrentLoad takes the report's slots and waits from the averages, and only puts the replay beside them. Scripts scale
 	// their workers by the command's JSON, so last week's import must not change it unless they ask for a replay.
 	CurrentLoad bool
 	// Fallback lets the averages answer if the history is too short or can't be read. It gets the error of a failed read.
 	Fallback func(error)
-	// Scenario replaces the question's averages. The dashboard's are rounded for its sliders, and use [SlotTime].
-	Scenario *Question
 }
 
 // With one of these inputs, a request is about another load than a lane has recorded.
@@ -74,7 +67,7 @@ func (e HistoryError) Unwrap() error { return e.error }
 // read returns the traffic to replay, or nil if the averages have to answer.
 func (req Request) read(ctx context.Context, source Source) (*replay.Trace, error) {
 	isOtherLoad := req.Live != nil && req.gives(slices.Concat(LoadInputs, RunInputs)...)
-	if source.Traffic == nil || req.AveragesOnly || isOtherLoad {
+	if source.Traffic == nil || isOtherLoad {
 		return nil, nil
 	}
 	switch trace, err := source.Traffic(ctx); {
@@ -90,9 +83,6 @@ func (req Request) read(ctx context.Context, source Source) (*replay.Trace, erro
 
 // averages returns the question with a goal for the wait, and without the measurements that the user's inputs overrule.
 func (req Request) averages(wait time.Duration) Question {
-	if req.Scenario != nil {
-		return *req.Scenario
-	}
 	q := req.Question
 	q.Wait, q.Load.Arrivals = wait, q.Load.Arrivals*cmp.Or(req.Growth, 1)
 	if req.gives("arrivals") && req.gives("run", "p50") { // nothing comes from the history
@@ -112,9 +102,6 @@ func (req Request) averages(wait time.Duration) Question {
 }
 
 func (req Request) replay(trace *replay.Trace, running Workers) (*Replay, error) {
-	if req.Reuse != nil {
-		return req.Reuse, nil
-	}
 	q := req.Question
 	q.processesGiven, q.slotsGiven = req.gives("processes"), req.gives("slots")
 	q.P50, q.P99 = 0, 0 // the trace has the run times

@@ -142,10 +142,10 @@ func (r *Report) Input() string {
 	return "This is based on " + rate + "."
 }
 
-// Measurements returns the measurements that go with a report, which may be nil. Beside a replay, the waits in the queue
-// are left out, because they are only a part of the wait that it reports.
+// Measurements returns the measurements that go with a report. Beside a replay, the waits in the queue are left out,
+// because they are only a part of the wait that it reports.
 func Measurements(l *Lane, r *Report) []string {
-	forAverages := r == nil || r.Replay == nil
+	forAverages := r.Replay == nil
 	waiting := fmt.Sprintf("Lane %s has %s in its queue, and %s due", l.Lane,
 		words.Count(l.Queued, "message", "messages"), words.Count(l.Due, "more delivery is", "more deliveries are"))
 	if l.Limits != "" {
@@ -158,14 +158,6 @@ func Measurements(l *Lane, r *Report) []string {
 	lines.addf(l.Quiet > time.Minute.Seconds(), "No run has started or finished for %s, so check the workers.", Short(l.Quiet))
 	lines.add(forAverages && l.LowerBound, "The workers have always kept up, so they may be faster than the measured throughput.")
 	return lines
-}
-
-// Timeouts returns the advice for each receiver's Lease and Timeout.
-func Timeouts(r *Report) (all []string) {
-	for _, receiver := range r.Receivers {
-		all = append(all, strings.Join(receiver.lines(), " "))
-	}
-	return all
 }
 
 // Count formats a number like 28,000.
