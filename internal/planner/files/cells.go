@@ -21,12 +21,7 @@ func (r *reader) addRow(row row) error {
 		return fmt.Errorf("the row has %d columns instead of %d: put quotes around values that contain the separator",
 			len(row.cells), r.width)
 	}
-	for _, c := range []*column{r.time, r.created} {
-		if c != nil {
-			r.settleDateOrder(c.text(row))
-		}
-	}
-	at, err := r.dueOf(row, cmp.Or(r.DateOrder, dayFirst))
+	at, err := r.dueOf(row)
 	switch {
 	case errors.Is(err, errNoTime):
 		r.skipped++
@@ -39,7 +34,6 @@ func (r *reader) addRow(row row) error {
 	if at.Sub(r.first).Abs() > longest {
 		return fmt.Errorf("%s is more than 100 years from the first row: correct or remove one of them", shown(r.time.text(row)))
 	}
-	r.keepOtherOrder(row, at)
 	r.due = appendDoubling(r.due, at.Sub(r.first))
 	if r.queue != nil && len(r.queues) < mostQueues && !isBlank(r.queue.text(row)) {
 		r.queues[r.queue.text(row)] = true
@@ -67,19 +61,19 @@ func appendDoubling(all []time.Duration, one time.Duration) []time.Duration {
 
 var errNoTime = errors.New("the row has no time")
 
-func (r *reader) dueOf(row row, order string) (time.Time, error) {
+func (r *reader) dueOf(row row) (time.Time, error) {
 	text := r.time.text(row)
 	if r.created == nil || isBlank(r.created.text(row)) {
 		if isNull(text) {
 			return time.Time{}, errNoTime
 		}
-		return r.time.momentIn(order, text)
+		return r.time.moment(text)
 	}
-	created, err := r.created.momentIn(order, r.created.text(row))
+	created, err := r.created.moment(r.created.text(row))
 	if err != nil || isBlank(text) {
 		return created, err
 	}
-	scheduled, err := r.time.momentIn(order, text)
+	scheduled, err := r.time.moment(text)
 	if scheduled.Before(created) {
 		return created, err
 	}
@@ -99,20 +93,13 @@ func (r *reader) runOf(row row, t timing) (time.Duration, error) {
 		}
 		return run, nil
 	}
-	run, err := r.timeBetween(row, t, cmp.Or(r.DateOrder, dayFirst))
-	if _, _, yearLast := yearFirst(text); yearLast && r.DateOrder == "" {
-		// In the wrong order, a run that passes midnight lasts a month.
-		if other, otherErr := r.timeBetween(row, t, monthFirst); otherErr == nil && (err != nil || other < run) {
-			return other, nil
-		}
-	}
-	return run, err
+	return r.timeBetween(row, t)
 }
 
-func (r *reader) timeBetween(row row, t timing, order string) (time.Duration, error) {
+func (r *reader) timeBetween(row row, t timing) (time.Duration, error) {
 	const mostSkew = 5 * time.Second // the start can be from the database's clock, and the end from a worker's
-	start, startErr := t.started.momentIn(order, t.started.text(row))
-	end, endErr := t.run.momentIn(order, t.run.text(row))
+	start, startErr := t.started.moment(t.started.text(row))
+	end, endErr := t.run.moment(t.run.text(row))
 	run := end.Sub(start)
 	if t.run.date != nil && t.run.date == t.started.date && run < -12*time.Hour { // it ended on the next day
 		run += 24 * time.Hour

@@ -12,11 +12,12 @@ import (
 
 // column reads the values of one column.
 type column struct {
-	index   int
-	name    string   // empty without a header
-	sample  []string // its first values
-	unit    time.Duration
-	decimal string // empty if the sample doesn't show it
+	index     int
+	name      string   // empty without a header
+	sample    []string // its first values
+	unit      time.Duration
+	decimal   string // empty if the sample doesn't show it
+	dateOrder string // of dates that end with the year; empty if the sample doesn't show it
 
 	date *column // has the day, if this column only has the time of day
 

@@ -113,8 +113,6 @@ func Read(in io.Reader, name string, format Format) (*Jobs, error) {
 		return nil, r.unreadable.refusal()
 	case len(r.due) == 0:
 		return nil, fmt.Errorf("%s is empty: export one row for each job, with its time and its run time", name)
-	case r.unsettled != nil:
-		return nil, r.unsettled
 	}
 	return r.result()
 }
@@ -138,10 +136,6 @@ type reader struct {
 	skipped    int // rows without a time
 	unreadable unreadable
 	skew       time.Duration // the most by which a run has ended before it began
-
-	// Until some date shows whether the day or the month comes first, due assumes the day.
-	ifMonthFirst []time.Duration
-	unsettled    error
 }
 
 func (r *reader) inLine(number int, err error) error {

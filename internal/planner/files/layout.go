@@ -58,11 +58,16 @@ func findLayout(sample []line, f Format) (*layout, error) {
 	if err := l.time.findTimeUnit(f.TimeUnit, l.width == 1); err != nil {
 		return nil, err
 	}
+	order := cmp.Or(f.DateOrder, l.time.findDateOrder())
 	if l.created != nil {
+		order = cmp.Or(order, l.created.findDateOrder())
 		if err := l.created.findTimeUnit(f.TimeUnit, false); err != nil {
 			return nil, err
 		}
 		l.time.unit = cmp.Or(l.time.unit, l.created.unit)
+	}
+	for _, c := range columns {
+		c.dateOrder = order
 	}
 	if err := l.findCounts(columns, t.rows, f); err != nil {
 		return nil, err

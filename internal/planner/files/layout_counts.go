@@ -140,7 +140,7 @@ func (l *layout) hasIntervals(numbers, labels []*column, rows []row, describesJo
 func (l *layout) gridOf(rows []row, labels []*column) (_ grid, isUnique bool) {
 	times, points := map[time.Duration]bool{}, map[string]bool{}
 	for _, r := range rows {
-		if at, ok := l.time.anyMoment(l.time.text(r)); ok {
+		if at, err := l.time.moment(l.time.text(r)); err == nil {
 			times[at.Sub(time.Unix(0, 0))], points[l.time.text(r)+"\n"+labelOf(r, labels)] = true, true
 		}
 	}
@@ -177,13 +177,4 @@ func labelOf(r row, labels []*column) string {
 		texts = append(texts, c.text(r))
 	}
 	return strings.Join(texts, " ")
-}
-
-// anyMoment reads a time before the order of day and month is known, which is enough to compare it with its neighbours.
-func (c *column) anyMoment(text string) (time.Time, bool) {
-	at, err := c.momentIn(dayFirst, text)
-	if err != nil {
-		at, err = c.momentIn(monthFirst, text)
-	}
-	return at, err == nil
 }

@@ -58,7 +58,7 @@ func spreadOver(interval time.Duration, rounded []time.Duration) []time.Duration
 // isRoundedTo reports whether the first times of a column are all whole seconds or minutes.
 func (c *column) isRoundedTo(step time.Duration) bool {
 	return !slices.ContainsFunc(c.sample, func(text string) bool {
-		at, ok := c.anyMoment(text)
-		return ok && !at.Truncate(step).Equal(at)
+		at, err := c.moment(text)
+		return err == nil && !at.Truncate(step).Equal(at)
 	})
 }

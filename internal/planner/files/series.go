@@ -30,7 +30,7 @@ type seriesKey struct {
 
 // reading is one number of a series.
 type reading struct {
-	row   int // index in reader.due, whose times can still change with the order of day and month
+	row   int // index in reader.due
 	value float64
 }
 

@@ -153,7 +153,7 @@ var usualLayouts = []string{
 
 var spreadsheetEpoch = time.Date(1899, 12, 30, 0, 0, 0, 0, time.UTC)
 
-func (c *column) moment(text string) (time.Time, error) {
+func (c *column) parseMoment(text string) (time.Time, error) {
 	if c.unit > 0 {
 		if n, err := c.number(text); err == nil {
 			return c.afterEpoch(n)
