@@ -13,7 +13,6 @@ import (
 const mostQueues = 20
 
 func (r *reader) addRow(row row) error {
-	r.rows++
 	switch {
 	case len(r.due) == MaxRows:
 		return fmt.Errorf("a file can have at most %s deliveries: use a part of it", words.Grouped(MaxRows))
@@ -27,7 +26,7 @@ func (r *reader) addRow(row row) error {
 		r.skipped++
 		return nil
 	case err != nil:
-		return r.tolerate(row, err)
+		return err
 	case len(r.due) == 0:
 		r.first = at
 	}
@@ -41,9 +40,7 @@ func (r *reader) addRow(row row) error {
 	if r.run != nil {
 		run, err := r.runOf(row, r.timing)
 		if err != nil {
-			if run, err = -1, r.tolerate(row, err); err != nil {
-				return err
-			}
+			return err
 		}
 		r.runs = appendDoubling(r.runs, run)
 		r.checkRun(row, run)
@@ -84,12 +81,12 @@ func (r *reader) dueOf(row row) (time.Time, error) {
 func (r *reader) runOf(row row, t timing) (time.Duration, error) {
 	text := t.run.text(row)
 	switch {
-	case isNull(text) || (t.started != nil && (isBlank(text) || isBlank(t.started.text(row)))):
+	case isBlank(text) || (t.started != nil && isBlank(t.started.text(row))):
 		return -1, nil
 	case t.started == nil:
 		run, err := t.run.duration(text)
 		if err != nil {
-			return 0, fmt.Errorf("%s is not a run time: %w", shown(text), err)
+			return 0, fmt.Errorf("%s is not a run time: %w, or pass --run", shown(text), err)
 		}
 		return run, nil
 	}

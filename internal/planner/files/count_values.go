@@ -64,7 +64,7 @@ func (c *column) count(text string) (n float64, isRounded bool, err error) {
 		digits, scale, unit = splitCount(text)
 	}
 	if c.rateUnit = cmp.Or(c.rateUnit, unit); unit != "" && unit != c.rateUnit {
-		return 0, false, question("its unit differs from that of earlier rows: export the numbers without formatting")
+		return 0, false, errors.New("its unit differs from that of earlier rows: export the numbers without formatting")
 	}
 	if n, err = c.number(digits); err == nil && n*scale > math.MaxInt64 {
 		err = errors.New("it is too large")

@@ -4,8 +4,7 @@
 // The first rows decide the separator, the header, the columns and their units, and the rest is read in one pass. If
 // something can be read in two ways, the error names the flag that settles it.
 //
-//   - Up to 2% of the rows can have an unreadable value, such as nan or a negative run time. The answer reports how
-//     many there were, and the line of the first. If there are more, the file is refused.
+//   - A value that is neither readable nor blank, such as a negative run time, is refused with its line.
 //   - Several series are added up if a column names them, or if their headers only differ in Prometheus labels.
 //   - A name such as "enqueued" fits a rate as well as a count. It is taken as a count, and the answer says so in its
 //     first line until the user passes --count-unit.
@@ -22,7 +21,6 @@ package files
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -103,14 +101,10 @@ func Read(in io.Reader, name string, format Format) (*Jobs, error) {
 		err = r.begin()
 	}
 	switch {
-	case errors.Is(cmp.Or(failure, err), errUnreadable):
-		return nil, r.unreadable.refusal()
 	case err != nil:
 		return nil, cmp.Or(failure, err)
 	case r.layout != nil && r.splitter.open:
 		return nil, r.inLine(r.splitter.row.line, errOpenQuote)
-	case r.unreadable.areMany(r.rows):
-		return nil, r.unreadable.refusal()
 	case len(r.due) == 0:
 		return nil, fmt.Errorf("%s is empty: export one row for each job, with its time and its run time", name)
 	}
@@ -132,10 +126,8 @@ type reader struct {
 	grid   *grid           // of all rows, once a series has needed it
 	queues map[string]bool
 
-	rows       int
-	skipped    int // rows without a time
-	unreadable unreadable
-	skew       time.Duration // the most by which a run has ended before it began
+	skipped int           // rows without a time
+	skew    time.Duration // the most by which a run has ended before it began
 }
 
 func (r *reader) inLine(number int, err error) error {
@@ -203,6 +195,5 @@ func (r *reader) result() (all *Jobs, err error) {
 		all.Start = start.UTC()
 	}
 	all.note(r.skipped > 0, "%s left out.", words.Count(r.skipped, "row without a time was", "rows without a time were"))
-	all.note(r.unreadable.count > 0, "%s", &r.unreadable)
 	return all, nil
 }

@@ -157,21 +157,13 @@ func TestDaysInARunTime(t *testing.T) {
 	}
 }
 
-func TestAFewUnreadableValuesAreReported(t *testing.T) {
+func TestAMissingRunTimeIsFilledIn(t *testing.T) {
 	t.Parallel()
-	good := "at,run_s\n" + strings.Repeat("1772616600.5,1\n", 200)
-	for _, row := range []string{"1772616601,nan\n", "1772616601,(null)\n", "1772616601,-0.002\n", "1772616601,inf\n", "soon,1\n"} {
-		jobs, err := Read(strings.NewReader(good+row+row), "jobs.csv", Format{})
-		if err != nil || !strings.Contains(fmt.Sprint(jobs.Notes), "2 unreadable values were ignored, the first in line 202") {
-			t.Errorf("twice %q: %v", row, err)
+	for _, value := range []string{"", "nan", "(null)"} {
+		jobs := mustRead(t, "at,run_s\n1772616600.5,1\n1772616601,"+value, Format{})
+		if fmt.Sprint(jobs.Runs) != "[1s 1s]" || !strings.Contains(fmt.Sprint(jobs.Notes), "1 missing run time") {
+			t.Errorf("%q: %+v", value, jobs)
 		}
-		if _, err := read(good+strings.Repeat(row, 10), Format{}); err == nil || !strings.HasPrefix(err.Error(), "jobs.csv:202: ") {
-			t.Errorf("ten times %q: %v", row, err)
-		}
-	}
-	// This could be the longest run of all.
-	if _, err := read("at;run_ms\n"+strings.Repeat("@;1\n", 200)+"@;9.500", Format{}); err == nil || !strings.Contains(err.Error(), "--decimal") {
-		t.Errorf("an ambiguous value: %v", err)
 	}
 }
 

@@ -48,10 +48,7 @@ func (r *reader) addCounts(row row) error {
 		}
 		n, isRounded, err := c.count(text)
 		if err != nil {
-			if err := r.tolerate(row, fmt.Errorf("%s is not a number of jobs: %w", shown(text), err)); err != nil {
-				return err
-			}
-			continue
+			return fmt.Errorf("%s is not a number of jobs: %w", shown(text), err)
 		}
 		key := seriesKey{c, labelOf(row, r.labels)}
 		s := r.series.byKey[key]

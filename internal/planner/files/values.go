@@ -100,7 +100,7 @@ func decimalOf(values []string) string {
 func (c *column) number(text string) (float64, error) {
 	if c.decimal == "" && (c.pointMayGroup || strings.Contains(text, ",")) {
 		if eitherWay.MatchString(text) {
-			return 0, question("its separator can mean thousands or a fraction: pass --decimal point or --decimal comma")
+			return 0, errors.New("its separator can mean thousands or a fraction: pass --decimal point or --decimal comma")
 		}
 		c.decimal = decimalOf([]string{text})
 	}
@@ -139,9 +139,9 @@ func (c *column) duration(text string) (time.Duration, error) {
 		}
 		return d, err
 	case n > 0 && c.unit == 0:
-		return 0, question("its unit is not clear: pass --run-unit")
+		return 0, errors.New("its unit is not clear: pass --run-unit")
 	case n*float64(c.unit) > float64(longest/100):
-		return 0, question("it is longer than a year: pass the right --run-column and --run-unit")
+		return 0, errors.New("it is longer than a year: pass the right --run-column and --run-unit")
 	}
 	return time.Duration(math.Round(n * float64(c.unit))), err
 }
@@ -187,7 +187,7 @@ func (c *column) afterEpoch(n float64) (time.Time, error) {
 		seconds += float64(spreadsheetEpoch.Unix())
 	}
 	if seconds >= 2e11 {
-		return time.Time{}, question("it is too large: pass the right --time-unit")
+		return time.Time{}, errors.New("it is too large: pass the right --time-unit")
 	}
 	return time.UnixMicro(int64(math.Round(seconds * 1e6))), nil
 }
