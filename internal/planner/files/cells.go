@@ -16,7 +16,7 @@ func (r *reader) addRow(row row) error {
 	switch {
 	case len(r.due) == MaxRows:
 		return fmt.Errorf("a file can have at most %s deliveries: use a part of it", words.Grouped(MaxRows))
-	case len(row.cells) > r.width && filled(row.cells[r.width:]) > 0:
+	case len(row.cells) > r.width && anyFilled(row.cells[r.width:]):
 		return fmt.Errorf("the row has %d columns instead of %d: put quotes around values that contain the separator",
 			len(row.cells), r.width)
 	}

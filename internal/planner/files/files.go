@@ -11,8 +11,7 @@
 //   - Times that are whole minutes are spread over their minute, and so are whole seconds with five or more jobs each.
 //     But whole minutes stay as they are if they are always several minutes apart. So do times such as 09:30:00, if
 //     their column has a name such as scheduled_at, or if the times at which the jobs finished do have seconds.
-//   - Rows can be in any order, and the header is optional. Titles above it are skipped, and so are comments that start
-//     with #.
+//   - Rows can be in any order, and the header is optional. Titles above it are skipped.
 //   - A job without a run time borrows that of another job.
 //   - An interval without a value has no jobs, except in a running total, where the next value includes them.
 //   - If the counts add up to more than [MaxRows], "bridge size" replays the busiest period job by job, and the rest
@@ -148,10 +147,7 @@ func (r *reader) addLine(l line) error {
 	if r.splitter.size > maxRow || row.strayQuote {
 		return r.inLine(row.line, errOpenQuote)
 	}
-	if !complete || row.line < r.firstLine || slices.Equal(row.cells, r.header) || row.isTotal() {
-		return nil
-	}
-	if row.mayBeComment && (len(row.cells) != r.width || !isValue(r.time.text(row))) {
+	if !complete || row.line < r.firstLine || slices.Equal(row.cells, r.header) {
 		return nil
 	}
 	if err := r.addRow(row); err != nil {

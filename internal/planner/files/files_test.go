@@ -31,7 +31,7 @@ func TestFormsOfAnExport(t *testing.T) {
 		"psql's table":  " created_at | run_ms\n---+---\n @:00+01 |  1500\n @:02+01 |   250\n(2 rows)\n",
 		"mysql":         "note\tenqueuedAt\tdurationMillis\n\t@:00.000000\t1500\na,b\t@:02.000000\t250\nx\tNULL\tNULL\n",
 		"sqlite3":       "1772616600000|1.5\n1772616602000|0.25\n",
-		"spreadsheet":   "\ufeffsep=;\r\nJobs;;\r\n;;\r\nZeit;Duration (s);Gr\xf6\xdfe\r\n24.03.2026 09:30:00;1,5;1\r\n24.03.2026 09:30:02;0,25;2\r\nTotal;1,75;3",
+		"spreadsheet":   "\ufeffsep=;\r\nJobs;;\r\n;;\r\nZeit;Duration (s);Gr\xf6\xdfe\r\n24.03.2026 09:30:00;1,5;1\r\n24.03.2026 09:30:02;0,25;2",
 		"start and end": "created_at,started_at,finished_at,latency_ms\n@:00,@:03,@:04.5,3000\n@:02,@:05,@:05.25,3000\n",
 		"other length":  "created_at,started_at,finished_at,video_duration_s\n@:00,@:03,@:04.5,90\n@:02,@:05,@:05.25,60\n",
 		"two ends":      "started,completed,finished,run_s\n@:00,@:20,@:01.5,1.5\n@:02,@:20,@:02.25,.25\n",
@@ -44,7 +44,7 @@ func TestFormsOfAnExport(t *testing.T) {
 		"overdue":       "created_at,scheduled_at,run_s\n@:05,@:00,1.5\n@:07,@:00,.25\n",
 		"date and time": "date,time,duration\n2026-03-04,23:59:59,00:00:01.5\n2026-03-05,00:00:01,0-00:00:00.25\n",
 		"over midnight": "Date,Start,End\n24.03.2026,23:59:59,00:00:00.5\n25.03.2026,00:00:01,00:00:01.25\n",
-		"channels":      "#exported,2026\nchannel,at,run_s\n#general,@:00,1.5\n# old,@:01,9\n#see,12,34,56\n#ops,@:02,.25\n",
+		"channels":      "#exported,2026\nchannel,at,run_s\n#general,@:00,1.5\n#ops,@:02,.25\n",
 		"only channels": "#general,@:00,1.5s\n#general,@:02,250ms\n",
 		"month first":   "time,took\n3/12/26 11:59:59 PM,1.5s\n3/13/26 12:00:01 AM,250ms\n",
 	} {
@@ -100,7 +100,7 @@ func TestAFlagSettlesEachAmbiguity(t *testing.T) {
 
 func TestAMistakeNamesItsLine(t *testing.T) {
 	t.Parallel()
-	for _, row := range []string{"soon,1", "@,-1", "@,1,5", "@,Inf", "@,\"1", "0001-01-01 00:00:00,1"} {
+	for _, row := range []string{"soon,1", "Total,2", "# a comment", "@,-1", "@,1,5", "@,Inf", "@,\"1", "0001-01-01 00:00:00,1"} {
 		if _, err := read("at,run_s\n@,1\n@,1\n"+row, Format{}); err == nil || !strings.HasPrefix(err.Error(), "jobs.csv:4: ") {
 			t.Errorf("%s: %v", row, err)
 		}

@@ -33,7 +33,7 @@ type timing struct {
 }
 
 func findLayout(sample []line, f Format) (*layout, error) {
-	t := findTable(sample, f)
+	t := findTable(sample)
 	l := &layout{splitter: splitter{separator: t.separator}, header: t.header, width: max(1, t.width)}
 	if len(t.rows) > 0 {
 		l.firstLine = t.rows[0].line
