@@ -9,9 +9,6 @@ import (
 	"github.com/waybill-go/waybill/internal/text/words"
 )
 
-// mostQueues is how many names of queues are remembered for a note.
-const mostQueues = 20
-
 func (r *reader) addRow(row row) error {
 	switch {
 	case len(r.due) == MaxRows:
@@ -34,9 +31,6 @@ func (r *reader) addRow(row row) error {
 		return fmt.Errorf("%s is more than 100 years from the first row: correct or remove one of them", shown(r.time.text(row)))
 	}
 	r.due = appendDoubling(r.due, at.Sub(r.first))
-	if r.queue != nil && len(r.queues) < mostQueues && !isBlank(r.queue.text(row)) {
-		r.queues[r.queue.text(row)] = true
-	}
 	if r.run != nil {
 		run, err := r.runOf(row, r.timing)
 		if err != nil {

@@ -41,7 +41,6 @@ var (
 	endName       = regexp.MustCompile(`\b(finish|finalized|complet|end(ed)?\b|done\b|stop)`)
 	handlerName   = regexp.MustCompile(`^(handler|handle|handling|work|perform|process)( time| (` + unitNames + `)|$)+$`)
 	latencyName   = regexp.MustCompile(`\blatency\b`)
-	queueName     = regexp.MustCompile(`^(queue|lane|topic|channel|routing key)( name)?$`)
 	otherName     = regexp.MustCompile(`\b(id|by|wait|queue|timeout|max|limit)\b`)
 	unitName      = regexp.MustCompile(`(?:^| )(` + unitNames + `)$`)
 
@@ -138,19 +137,6 @@ func list(columns []*column) string {
 		labels = append(labels, c.label())
 	}
 	return strings.Join(labels, ", ")
-}
-
-// someOf lists the first few names.
-func someOf(names []string) string {
-	const most = 5
-	var first []string
-	for _, name := range names[:min(len(names), most)] {
-		first = append(first, shown(name))
-	}
-	if len(names) > most {
-		first = append(first, "…")
-	}
-	return strings.Join(first, ", ")
 }
 
 func where[T any](all []T, matches func(T) bool) []T {

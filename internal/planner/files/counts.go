@@ -14,8 +14,8 @@ import (
 // spreadCounts turns the counts into jobs, and returns the start of the first interval.
 func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 	var spans []span
-	var names, meanings []string
-	missing, repeated, start := 0, 0, slices.Min(r.due)
+	var meanings []string
+	missing, start := 0, slices.Min(r.due)
 	var unseen float64 // the first values of running totals that begin later than the file
 	for _, s := range r.sortedSeries() {
 		unit, err := s.findUnit(r.CountUnit, r.time.name == cloudWatchTime)
@@ -30,13 +30,8 @@ func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 		if err != nil {
 			return 0, err
 		}
-		for i := 1; i < len(own); i++ {
-			if own[i].Period == own[i-1].Period {
-				repeated++
-			}
-		}
 		spans, missing, all.Interval = append(spans, own...), missing+gaps, max(all.Interval, step, unit.window)
-		names, meanings = append(names, cmp.Or(s.label, s.column.name, s.column.label())), append(meanings, unit.String())
+		meanings = append(meanings, unit.String())
 		r.doubtSeries(all, s, unit, step)
 		if unit.isTotal && r.due[s.points[0].row] > start+step && len(r.series.byKey) > 1 {
 			unseen += s.points[0].value
@@ -49,18 +44,12 @@ func (r *reader) spreadCounts(all *Jobs) (first time.Duration, err error) {
 			spans[i].To = spans[i].From
 		}
 	}
-	if len(names) == 1 && len(r.counts) == 1 && r.counts[0].isNamedCount() {
-		names[0] = r.counts[0].name // a label such as the unit says less
-	}
 	slices.Sort(meanings)
-	meaning := strings.Join(slices.Compact(meanings), " or ")
-	all.note(len(names) == 1, "The numbers in %s are taken as %s.", someOf(names), meaning)
-	all.note(len(names) > 1, "The numbers of %d series (%s) are taken as %s, and added up, so this is for workers that serve them all.",
-		len(names), someOf(names), meaning)
+	all.note(true, "The numbers in %s are taken as %s.", list(r.counts), strings.Join(slices.Compact(meanings), " or "))
+	all.note(len(r.series.byKey) > 1, "The %d series are added up.", len(r.series.byKey))
 	all.note(all.Interval > 0, "The jobs arrive at random within each interval.")
 	all.note(missing > 0, "%s a value, so any burst in that time is missing.",
 		words.Count(missing, "interval doesn't have", "intervals don't have"))
-	all.note(repeated > 0, "%s the time of another one, and both were counted.", words.Count(repeated, "row has", "rows have"))
 	if first, err = spread(spans, all); err == nil && all.Runs != nil {
 		all.note(true, "The run times are random, with the averages in %s.", r.run.title())
 	}

@@ -83,7 +83,7 @@ func (j *Jobs) doubt(applies bool, format string, values ...any) {
 
 // Read reads a file with at least one job. Its errors begin with the name.
 func Read(in io.Reader, name string, format Format) (*Jobs, error) {
-	r := reader{Format: format, name: name, queues: map[string]bool{}, series: seriesSet{byKey: map[seriesKey]*series{}}}
+	r := reader{Format: format, name: name, series: seriesSet{byKey: map[seriesKey]*series{}}}
 	var failure error // it has its own line, which can be an earlier one
 	err := textfile.RawLines(in, name, maxRow, func(number int, text []byte) error {
 		if r.json != nil || (r.sample == nil && startsJSON(text)) {
@@ -123,7 +123,6 @@ type reader struct {
 	runs   []time.Duration // empty without such a column, which halves the memory
 	series seriesSet       // empty unless the rows have counts
 	grid   *grid           // of all rows, once a series has needed it
-	queues map[string]bool
 
 	skipped int           // rows without a time
 	skew    time.Duration // the most by which a run has ended before it began

@@ -23,14 +23,11 @@ func TestFormsOfAnExport(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
 		"unsorted":      "enqueued_at,duration_seconds\n@:02,0.25\n@:00,1.5\n",
-		"no header":     "@:00,1.5\n@:02,0.25\n",
 		"with JSON":     "\"{a;b}\",\"x;1\",@:00,1.5s\n\"{a;b}\",\"x;1\",@:02,250ms\n",
 		"NumPy":         "# enqueued_at,duration_ms\n1772616600,1500.0\n1772616602,250.0\n",
-		"only numbers":  "10,1.5\n12,0.25\n",
 		"psql":          "id,args,created_at,finalized_at,duration\n1,\"{\"\"a\"\":\n1;2,3}\",@:00+00,@:09+00,00:00:01.5\n2,,@:02+00,,00:00:00.25\n",
 		"psql's table":  " created_at | run_ms\n---+---\n @:00+01 |  1500\n @:02+01 |   250\n(2 rows)\n",
 		"mysql":         "note\tenqueuedAt\tdurationMillis\n\t@:00.000000\t1500\na,b\t@:02.000000\t250\nx\tNULL\tNULL\n",
-		"sqlite3":       "1772616600000|1.5\n1772616602000|0.25\n",
 		"spreadsheet":   "\ufeffsep=;\r\nJobs;;\r\n;;\r\nZeit;Duration (s);Gr\xf6\xdfe\r\n24.03.2026 09:30:00;1,5;1\r\n24.03.2026 09:30:02;0,25;2",
 		"start and end": "created_at,started_at,finished_at,latency_ms\n@:00,@:03,@:04.5,3000\n@:02,@:05,@:05.25,3000\n",
 		"other length":  "created_at,started_at,finished_at,video_duration_s\n@:00,@:03,@:04.5,90\n@:02,@:05,@:05.25,60\n",
@@ -83,10 +80,12 @@ func TestAFlagSettlesEachAmbiguity(t *testing.T) {
 		{"started,completed,finished,run_s\n@:00,@:20,@:30,1.5\n@:02,@:20,@:30,.25", "--run-column 4", Format{RunColumn: "4"}},
 		{"created_ms,run_s\n1772616600,1.5\n1772616602,.25", "--time-unit", Format{TimeUnit: "s"}},
 		{"at,duration\n@:00,1500\n@:02,250", "--run-unit", Format{RunUnit: "ms"}},
+		{"1772616600000|1.5\n1772616602000|0.25", "--run-unit", Format{RunUnit: "s"}},
+		{"10,1.5s\n12,250ms", "--time-column", Format{TimeColumn: "1"}},
 		{"@:00;6\n@:02;1", "--run-unit", Format{RunUnit: "250ms"}},
 		{"timestamp,run_s\n0,1.5\n2000,.25", "--time-unit", Format{TimeUnit: "ms"}},
-		{"46085.500000000000,1.5\n46085.500023148148,.25", "--time-unit", Format{TimeUnit: "d"}},
-		{"3/4/2026 23:59:59,1.5\n4/4/2026 00:00:01,.25", "--date-order", Format{DateOrder: "dmy"}},
+		{"at,run_s\n46085.500000000000,1.5\n46085.500023148148,.25", "--time-unit", Format{TimeUnit: "d"}},
+		{"3/4/2026 23:59:59,1.5s\n4/4/2026 00:00:01,250ms", "--date-order", Format{DateOrder: "dmy"}},
 		{"at;run_ms\n@:00;1.500\n@:02;250", "--decimal", Format{Decimal: "comma"}},
 	} {
 		if got, err := read(c.text, Format{}); err == nil || !strings.Contains(err.Error(), c.flag) {
@@ -164,14 +163,6 @@ func TestAMissingRunTimeIsFilledIn(t *testing.T) {
 		if fmt.Sprint(jobs.Runs) != "[1s 1s]" || !strings.Contains(fmt.Sprint(jobs.Notes), "1 missing run time") {
 			t.Errorf("%q: %+v", value, jobs)
 		}
-	}
-}
-
-func TestSeveralQueuesGetANote(t *testing.T) {
-	t.Parallel()
-	jobs, err := Read(strings.NewReader("queue,at,run_s\nmail,1772616600,1\nbilling,1772616601,1\n"), "jobs.csv", Format{})
-	if err != nil || !strings.Contains(fmt.Sprint(jobs.Notes), "several queues (billing, mail)") {
-		t.Errorf("got %+v, %v", jobs, err)
 	}
 }
 

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -52,10 +51,6 @@ func (r *reader) listJobs(all *Jobs) (first time.Duration) {
 	} else if r.mayCount != nil {
 		all.doubt(true, "Each row is taken as one job. If %s is a number of jobs, pass it as --count-column, "+
 			"and otherwise pass --count-unit none.", r.mayCount.title())
-	}
-	if len(r.queues) > 1 {
-		all.note(true, "The file has several queues (%s), and this is for workers that serve them all. "+
-			"To size one of them, export only its rows.", someOf(slices.Sorted(maps.Keys(r.queues))))
 	}
 	return first
 }

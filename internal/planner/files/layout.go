@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"slices"
-	"strings"
 )
 
 // layout says where a file has its values. Each column except time can be nil.
@@ -15,7 +14,6 @@ type layout struct {
 
 	time    *column
 	created *column // if time is when a job was scheduled, the job is due at the later of the two
-	queue   *column
 	timing
 	checks []*runCheck // of a guessed column of run times
 
@@ -46,12 +44,6 @@ func findLayout(sample []line, f Format) (*layout, error) {
 		c.decimal, columns[i] = cmp.Or(f.Decimal, decimalOf(c.sample)), c
 	}
 	columns = joinDates(columns, t.rows, f)
-	// A time and a fraction, without a header, are taken as enqueued_at,duration_seconds.
-	isPair := t.header == nil && len(columns) == 2 && columns[1].has(isNumber) && !columns[1].has(isEpoch) &&
-		slices.ContainsFunc(columns[1].sample, func(text string) bool { return strings.ContainsAny(text, ".,") })
-	if isPair {
-		f.TimeColumn = cmp.Or(f.TimeColumn, columns[0].label())
-	}
 	if err := l.findTimes(columns, f.TimeColumn); err != nil {
 		return nil, err
 	}
@@ -72,14 +64,8 @@ func findLayout(sample []line, f Format) (*layout, error) {
 	if err := l.findCounts(columns, t.rows, f); err != nil {
 		return nil, err
 	}
-	if queues := where(columns, func(c *column) bool { return queueName.MatchString(c.words()) }); len(queues) > 0 {
-		l.queue = queues[0]
-	}
 	if f.WithoutRuns {
 		return l, nil
-	}
-	if isPair && l.time == columns[0] {
-		f.RunUnit = cmp.Or(f.RunUnit, "s")
 	}
 	return l, l.findRuns(where(columns, func(c *column) bool { return !slices.Contains(l.counts, c) }), t.rows, f)
 }
