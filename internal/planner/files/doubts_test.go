@@ -25,7 +25,6 @@ func TestAGuessIsADoubtUntilAFlagSettlesIt(t *testing.T) {
 		{stairs, "--interval 1m", Format{Interval: "1m"}},
 		{stairs, "--interval 15s", Format{Interval: "15s"}},
 		{"started_at,run_s\n1772616600,1\n", "--time-column", Format{TimeColumn: "started_at"}},
-		{"at,latency_s\n1772616600,1\n", "--run-column", Format{RunColumn: "latency_s"}},
 		{"at,count,run_s\n1772616600,7,1\n", "--count-unit none", Format{CountUnit: "none"}},
 		{"created,started,finished\n1772616600,1772616601,1772616601\n", "--run", Format{WithoutRuns: true}},
 	} {

@@ -30,6 +30,7 @@ func TestFormsOfAnExport(t *testing.T) {
 		"mysql":         "note\tenqueuedAt\tdurationMillis\n\t@:00.000000\t1500\na,b\t@:02.000000\t250\nx\tNULL\tNULL\n",
 		"spreadsheet":   "\ufeffsep=;\r\nJobs;;\r\n;;\r\nZeit;Duration (s);Gr\xf6\xdfe\r\n24.03.2026 09:30:00;1,5;1\r\n24.03.2026 09:30:02;0,25;2",
 		"start and end": "created_at,started_at,finished_at,latency_ms\n@:00,@:03,@:04.5,3000\n@:02,@:05,@:05.25,3000\n",
+		"a latency":     "at,latency_ms,handler_ms\n@:00,7,1500\n@:02,7,250",
 		"other length":  "created_at,started_at,finished_at,video_duration_s\n@:00,@:03,@:04.5,90\n@:02,@:05,@:05.25,60\n",
 		"two ends":      "started,completed,finished,run_s\n@:00,@:20,@:01.5,1.5\n@:02,@:20,@:02.25,.25\n",
 		"rounded ends":  "created_at,started_at,finished_at,send_duration_s\n@:00,@,@,1.5\n@:02,@,@,.25\n",
@@ -71,10 +72,8 @@ func TestAFlagSettlesEachAmbiguity(t *testing.T) {
 	}{
 		{"created_at,enqueued_at,run_s\n@,@:00,1.5\n@,@:02,.25", "--time-column", Format{TimeColumn: "enqueued_at"}},
 		{"created_at,due_at,run_s\n@:00,@:50,1.5\n@:02,@:20,.25", "--time-column", Format{TimeColumn: "created_at"}},
-		{"at,latency_ms,handler_ms\n@:00,7,1500\n@:02,7,250", "--run-column", Format{RunColumn: "handler_ms"}},
-		{"at,latency_ms,send_ms\n@:00,7,1500\n@:02,7,250", "--run-column", Format{RunColumn: "send_ms"}},
 		{"created,started,completed,finished\n@:00,@:03,@,@:04.5\n@:02,@:03,@,@:03.25", "--run-column", Format{RunColumn: "2,finished"}},
-		{"at,run_s,latency_s\n@:00,1.5,7\n@:02,.25,7", "--run-column", Format{RunColumn: "2"}},
+		{"at,run_s,elapsed_s\n@:00,1.5,7\n@:02,.25,7", "--run-column", Format{RunColumn: "2"}},
 		{"started,finished,duration\n@:00,@:01.5,31s\n@:02,@:02.25,40s", "--run-column 1,2", Format{RunColumn: "1,2"}},
 		{"started,finished,duration\n@:00,@:01.5,2ms\n@:02,@:02.25,1ms", "--run-column 1,2", Format{RunColumn: "1,2"}},
 		{"started,completed,finished,run_s\n@:00,@:20,@:30,1.5\n@:02,@:20,@:30,.25", "--run-column 4", Format{RunColumn: "4"}},
@@ -225,6 +224,15 @@ func TestARunTimeHasToAgreeWithItsStartAndEnd(t *testing.T) {
 		}
 		for _, f := range []Format{{RunColumn: "2,3"}, {RunColumn: "duration_ms"}, {WithoutRuns: true}} {
 			mustRead(t, text, f)
+		}
+	}
+}
+
+func TestALatencyIsOnlyARunTimeIfItIsChosen(t *testing.T) {
+	t.Parallel()
+	for column, want := range map[string]string{"": "[0s 2s] []", "latency_ms": twoJobs} {
+		if got, err := read("at,latency_ms\n@:00,1500\n@:02,250", Format{RunColumn: column}); got != want {
+			t.Errorf("with --run-column %q: %s, %v", column, got, err)
 		}
 	}
 }

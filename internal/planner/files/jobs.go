@@ -84,8 +84,6 @@ func (r *reader) fillRuns(all *Jobs, jobs []job) {
 		all.doubt(!isSkewed && 2*zeros > len(known), "Most runs start and end at the same time, so if these times are rounded, pass --run.")
 	} else {
 		all.note(true, "The run times are from %s.", r.run.title())
-		all.doubt(r.run.is(latencyName) && r.RunColumn == "", "The run times are taken from %s. If it includes the wait in "+
-			"the queue, pass --run instead, and otherwise confirm it with --run-column.", r.run.title())
 	}
 	all.note(len(known) < len(jobs), "%s filled in from other rows.",
 		words.Count(len(jobs)-len(known), "missing run time was", "missing run times were"))

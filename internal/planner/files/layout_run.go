@@ -76,7 +76,7 @@ func (l *layout) guessRuns(all, others []*column, rows []row) (err error) {
 	hasPair := len(starts) == 1 && len(ends) == 1
 	// If most runs start and end at the same time, those times are too coarse to replace a column.
 	isPairExact := hasPair && 2*len(where(rows, func(r row) bool { return starts[0].text(r) != ends[0].text(r) })) > len(rows)
-	isClear := len(found) == 1 && !found[0].is(latencyName) && (!isPairExact || found[0].is(wholeRunName))
+	isClear := len(found) == 1 && (!isPairExact || found[0].is(wholeRunName))
 	switch {
 	case isClear || len(starts) == 0 || len(ends) == 0:
 		l.run, err = onlyRun(found)
@@ -90,20 +90,13 @@ func (l *layout) guessRuns(all, others []*column, rows []row) (err error) {
 	return err
 }
 
-// runColumns returns the columns that can have run times.
+// runColumns returns the columns that can have run times. A latency doesn't count, because it often includes the wait.
 func runColumns(all []*column, times *column) []*column {
-	all = where(all, func(c *column) bool { return !c.has(isDate) })
+	all = where(all, func(c *column) bool { return !c.has(isDate) && !c.is(latencyName) })
 	found := where(all, func(c *column) bool {
 		isText := c.sample != nil && !slices.ContainsFunc(c.sample, isValue) && !c.has(isDuration) // such as the name of a service
 		return (c.is(runName) && !isText) || (c.is(handlerName) && (c.namedUnit() > 0 || c.has(isDuration)))
 	})
-	// A latency is often the wait in the queue, so any other length of time is just as likely to be the run time.
-	if len(found) == 1 && found[0].is(latencyName) {
-		return where(all, func(c *column) bool {
-			hasLengths := (c.namedUnit() > 0 && c.has(isValue)) || c.has(isDuration) || (c.is(timeName) && c.has(isNumber))
-			return slices.Contains(found, c) || (hasLengths && !c.isOther() && !c.has(isEpoch))
-		})
-	}
 	if len(found) > 0 {
 		return found
 	}
