@@ -207,7 +207,7 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 		}
 		saysFirst("/sizing", waiting)
 		b.has("/sizing/default", waiting)
-		measured, _, _ := strings.Cut(saysFirst("/sizing/default", "the limit of partner alone"), `<form id="scenario"`)
+		measured, _, _ := strings.Cut(saysFirst("/sizing/default", "the order or limit of partner alone"), `<form id="scenario"`)
 		if wrong := regexp.MustCompile(`notice good`).FindString(measured); wrong != "" {
 			t.Errorf("the page has %q:\n%s", wrong, measured)
 		}
@@ -388,7 +388,7 @@ func TestSizingInputs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
 		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1s&no_window=true", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
-			"15,886 deliveries start before", "The last message waits about 23m20s")
+			"The last message waits about 23m20s")
 		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 			t.Errorf("the page has %q, which its policy forbids", inline)
 		}

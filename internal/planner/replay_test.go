@@ -45,7 +45,7 @@ func TestAdviceFromAReplay(t *testing.T) {
 		}, slots: 17, first: "Run 1 worker", also: "match the measured ones"},
 		"a limit": {
 			change: func(tr *trace, _ *Question) { tr.Receivers[0].Rules.Limit.Concurrency = 5 },
-			first:  "No number of workers", also: "the limit of mail alone makes it 19s",
+			first:  "No number of workers", also: "the order or limit of mail alone makes it 19s",
 		},
 		"a rate": {change: func(tr *trace, _ *Question) { tr.Receivers[0].Rules.Limit.Rate = 5 }, first: "No number", also: "makes it 20s"},
 		"order": {change: func(tr *trace, _ *Question) {
@@ -53,7 +53,7 @@ func TestAdviceFromAReplay(t *testing.T) {
 			for i := range tr.Jobs {
 				tr.Jobs[i].Key = int32(1 + i%5)
 			}
-		}, first: "No number of workers", also: "the order of mail alone makes it 19s"},
+		}, first: "No number of workers", also: "the order or limit of mail alone makes it 19s"},
 		"an import": {change: func(tr *trace, _ *Question) {
 			for i := range 600 {
 				tr.Jobs = append(tr.Jobs, replay.Job{Due: day + 9*hour, Run: 1, Waited: float64(i / 5)})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/text/words"
-	"github.com/waybill-go/waybill/sizing"
 )
 
 // list collects those parts of a text that apply.
@@ -34,8 +33,8 @@ func (r *Report) Paragraphs() [][]string {
 	without := []string{"With --no-window: " + r.Sentence(), r.Reason()}
 	if r.endless {
 		without = without[:1]
-	} else if judge(r.Answer) != LongEnough && r.Load.Lease > 0 && !r.measured {
-		without = append(without, r.Effects()...)
+	} else if !r.Converges && !r.measured {
+		without = append(without, "With that lease, the backlog never clears, because workers only get stale messages.")
 	}
 	switch live := r.question.Live; {
 	case live != nil && live.NoWindow:
@@ -81,39 +80,8 @@ func (r *Report) Reason() string {
 	if r.measured {
 		return fmt.Sprintf("Messages have waited %s in the queue.", Short(r.Wait))
 	}
-	text := fmt.Sprintf("The last message waits about %s in the queue, and up to %s if you are unlucky and workers are a little slower.",
+	return fmt.Sprintf("The last message waits about %s in the queue, and up to %s if you are unlucky and workers are a little slower.",
 		Short(r.MinLease), Short(r.Wait))
-	if r.Load.RateLimit > 0 {
-		text += " Deliveries wait for the rate limit in the database, where they don't need a lease."
-	}
-	return text
-}
-
-// Effects returns what happens with the judged lease.
-func (r *Report) Effects() []string {
-	effects := []string{
-		words.Count(r.MaxBacklog, "delivery starts", "deliveries start") + " before the lease expires.",
-		staleText(r.Prediction, r.AtLowDrain),
-	}
-	if r.CollapseFrom > 0 && r.CollapseFrom < 2*r.Load.Backlog { // a larger one is unlikely
-		effects = append(effects, fmt.Sprintf("A backlog of %s or more would never clear, "+
-			"because workers would only get stale messages.", Count(r.CollapseFrom)))
-	}
-	return effects
-}
-
-func staleText(full, low sizing.Prediction) string {
-	switch {
-	case !full.Converges:
-		return "The backlog never clears."
-	case full.StaleMessages == 0 && low.StaleMessages == 0:
-		return "No message goes stale."
-	case !low.Converges:
-		return fmt.Sprintf("About %s messages go stale, and the backlog never clears if workers are a little slower.",
-			Count(full.StaleMessages))
-	}
-	return fmt.Sprintf("About %s messages go stale, or %s if workers are a little slower.",
-		Count(full.StaleMessages), Count(low.StaleMessages))
 }
 
 // Input returns a sentence with the values that the answer is based on.

@@ -44,15 +44,8 @@ func (r *Report) answer() []string {
 		"That meets the goal, but without the 10%% reserve that Waybill recommends in case runs get slower.")
 	lines.addf(r.partial, "That leaves out the deliveries that wait for order or limits.")
 	lines.addf(q.Live != nil && q.Load.Workers == 0 && q.Running == 0, "No worker is running right now.")
-	margin := r.Slots - r.UsualSlots
-	lines.addf(r.UsualSlots > 0 && margin > 0 && (q.P99 > 0 || margin > r.Slots/10),
-		"The recommendation includes %s for slow runs. A typical case only needs %s.",
-		slotsText(margin), Count(r.UsualSlots))
-	slowRun := r.UsualSlots > 0 && r.Slots == 0 && !r.onlyLacksReserve()
-	lines.addf(slowRun, "More slots can't remove that risk, because the slowest run alone can take too long.")
-	lines.addf(slowRun && q.P99 == 0 && q.Live == nil,
-		"This assumes that run times vary widely (--cv %s). If yours vary less, pass a lower --cv, or --p99.",
-		plot.Number(r.Load.CV))
+	lines.add(r.UsualSlots > 0 && r.Slots == 0 && !r.onlyLacksReserve(),
+		"More slots can't remove the risk that the slowest run alone takes too long. If your run times vary less, pass a lower --cv.")
 	if r.Spread != nil {
 		lines.addf(true, "If many runs take between %s and %s, the average is about %s, and %s",
 			Span(q.P50.Seconds()), Span(q.P99.Seconds()), Short(r.Spread.Run), r.Spread.text)

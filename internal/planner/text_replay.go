@@ -114,11 +114,6 @@ func (p *Replay) workerSize() string {
 	return slotsText(p.WorkerSlots) + " each"
 }
 
-// runningWorkers counts them one by one if the trace has their sizes, because those can differ.
-func (p *Replay) runningWorkers() int {
-	return cmp.Or(len(p.trace.WorkerSlots), p.workersFor(p.question.Running))
-}
-
 func (p *Replay) todaysWorkers() string {
 	if p.question.regroups() { // WorkerSlots may not be their size
 		return "today's " + slotsText(p.question.Running)
@@ -172,13 +167,8 @@ func (p *Replay) longRuns() string {
 
 // limit names what causes LimitWait.
 func (p *Replay) limit() string {
-	switch rules := p.limited.Rules; {
-	case p.question.Load.RateLimit > 0 && !rules.Ordered && rules.PerKey.None() && rules.Limit.Concurrency == 0:
+	if rules := p.limited.Rules; p.question.Load.RateLimit > 0 && !rules.Ordered && rules.PerKey.None() && rules.Limit.Concurrency == 0 {
 		return "the rate limit of " + rateText(p.question.Load.RateLimit)
-	case !rules.Ordered:
-		return "the limit of " + p.limited.Name
-	case rules.Limit.None() && rules.PerKey.None():
-		return "the order of " + p.limited.Name
 	}
 	return "the order or limit of " + p.limited.Name
 }
