@@ -14,14 +14,14 @@ func (r *Report) Chart() plot.Chart {
 	return r.backlogChart()
 }
 
-// SheetOf returns the chart with the whole answer above it, for a file that has to explain itself. lane may be empty.
-func SheetOf(r *Report, lane string) (plot.Chart, error) {
+// Sheet returns the chart with the whole answer above it, for a file that has to explain itself.
+func (r *Report) Sheet() plot.Chart {
 	chart, answer := r.Chart(), append(r.answer(), r.Input())
 	chart.Title, chart.Subtitle = answer[0], strings.Join(answer[1:], " ")
-	if lane != "" {
-		chart.Title = "Lane " + lane + ": " + chart.Title
+	if r.Live != nil {
+		chart.Title = "Lane " + r.Live.Lane + ": " + chart.Title
 	}
-	return chart, nil
+	return chart
 }
 
 // Rating returns red if the slots miss the goal, amber if they may miss it, green if they meet it, and "" without a goal.

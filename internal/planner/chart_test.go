@@ -2,6 +2,7 @@ package planner
 
 import (
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -24,9 +25,9 @@ func TestChartsAgreeWithTheAnswer(t *testing.T) {
 }
 
 func checkChart(q Question, r *Report) error {
-	sheet, err := SheetOf(r, "")
-	if svg := sheet.SVG(); err != nil || strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") {
-		return fmt.Errorf("%v, or a number in the SVG is not finite", err)
+	sheet := r.Sheet()
+	if svg := sheet.SVG(); strings.Contains(svg, "NaN") || strings.Contains(svg, "Inf") {
+		return errors.New("a number in the SVG is not finite")
 	}
 	near := func(got, want float64) bool { return math.Abs(got-want) <= 1e-6*want }
 	unitOf := func(label string) float64 {
@@ -58,10 +59,9 @@ func TestABurstWithoutArrivalsHasWaits(t *testing.T) {
 func TestALaneNameStaysTextInTheSheet(t *testing.T) {
 	t.Parallel()
 	const lane = `</text><script>alert("&")</script>`
-	sheet, err := SheetOf(mustAnswer(t, randomQuestion(1)), lane)
-	if err != nil {
-		t.Fatal(err)
-	}
+	report := mustAnswer(t, randomQuestion(1))
+	report.Live = &Lane{Lane: lane}
+	sheet := report.Sheet()
 	var document struct {
 		Title   string   `xml:"title"`
 		Texts   []string `xml:"text"`
@@ -79,8 +79,7 @@ func TestABacklogWithinTheMeasuringErrorIsNotSaidToGrow(t *testing.T) {
 	t.Parallel()
 	q := Question{Load: sizing.NewLoad(500)}
 	q.Load.Drain, q.Load.Samples, q.Load.Arrivals = 5.43, 300, 5.05
-	sheet, err := SheetOf(mustAnswer(t, q), "")
-	if svg := sheet.SVG(); err != nil || !strings.Contains(svg, "may never clear") || strings.Contains(svg, "keeps growing") {
-		t.Errorf("%v: %s", err, svg)
+	if svg := mustAnswer(t, q).Sheet().SVG(); !strings.Contains(svg, "may never clear") || strings.Contains(svg, "keeps growing") {
+		t.Error(svg)
 	}
 }

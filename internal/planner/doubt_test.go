@@ -132,12 +132,12 @@ func TestAReplayGivesOneAnswer(t *testing.T) {
 		} else if r.TooFewSlots() {
 			check = "fails"
 		}
-		sheet, err := SheetOf(r, "")
-		if shown := sheet.Title + " " + sheet.Subtitle; !strings.HasPrefix(shown, strings.Join(r.answer(), " ")) {
+		sheet := r.Sheet()
+		if shown := sheet.Title + " " + sheet.Subtitle; !strings.Contains(shown, strings.Join(r.answer(), " ")) {
 			t.Errorf("%s: the picture says %q", name, shown)
 		}
-		if err != nil || check != c.check || r.Rating() != c.color {
-			t.Errorf("%s: the check is %q, and the rating %q: %v", name, check, r.Rating(), err)
+		if check != c.check || r.Rating() != c.color {
+			t.Errorf("%s: the check is %q, and the rating %q", name, check, r.Rating())
 		}
 	}
 }
@@ -226,7 +226,7 @@ func TestMissingWorkNeverScalesDown(t *testing.T) {
 			t.Errorf("want today's 10 workers and 50 slots, got %s", text)
 		}
 	}
-	if sheet, _ := SheetOf(r, ""); regexp.MustCompile(`Needed: |more or fewer`).MatchString(sheet.SVG()) {
+	if regexp.MustCompile(`Needed: |more or fewer`).MatchString(r.Sheet().SVG()) {
 		t.Error("a chart shows how few workers the replayed work needs")
 	}
 }

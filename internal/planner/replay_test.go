@@ -95,8 +95,8 @@ func TestAdviceFromAReplay(t *testing.T) {
 				t.Errorf("%s: want %d slots, %q and %q, got %d:\n%s", name, c.slots, c.first, also, r.Slots, text)
 			}
 		}
-		if sheet, err := SheetOf(r, ""); err != nil || strings.Contains(sheet.SVG(), "NaN") {
-			t.Errorf("%s: the charts are broken: %v", name, err)
+		if strings.Contains(r.Sheet().SVG(), "NaN") {
+			t.Errorf("%s: the chart is broken", name)
 		}
 	}
 }
