@@ -2,12 +2,8 @@ package prune
 
 import (
 	"context"
-	"strings"
 	"time"
 
-	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/feature/plug"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -90,38 +86,4 @@ func reopenFailures(ctx context.Context, p plug.Prune) error {
 		return err
 	}
 	return p.Tx.Write(ctx, sqldb.Exec(sql.reopen, named.Args{"ids": ids}))
-}
-
-// FailuresGoAt returns when the prune begins to delete the failed deliveries of each receiver, if a retention applies to them.
-// It judges by a receiver's oldest and newest failure.
-func FailuresGoAt(ctx context.Context, st store.Store, receivers []string) (map[string]time.Time, error) {
-	known, err := readFacts(ctx, st)
-	if err != nil {
-		return nil, err
-	}
-	db, request, times := st.Tables().Searching(), known.request(known.all), map[string]time.Time{}
-	var reads []sqldb.Statement
-	for _, receiver := range receivers {
-		each := func(r scan.Row) error {
-			var service, headers string
-			var seconds int64
-			var failedAt time.Time
-			if err := r.Scan(&service, &seconds, &headers, scan.Time(&failedAt)); err != nil {
-				return err
-			}
-			keep, usual := time.Duration(seconds)*time.Second, request.KeepOf(service)
-			if usual >= stored.Forever || (keep == 0 && request.KeepsFailuresOf(service)) {
-				return nil
-			}
-			if !strings.Contains(headers, `"`+stored.DeleteHeader+`":"`+string(waybill.WhenSettled)+`"`) {
-				keep = max(keep, usual)
-			}
-			times[receiver] = clock.EarliestSet(times[receiver], failedAt.Add(keep))
-			return nil
-		}
-		for _, text := range feature.SQL(db).endsOfFailures {
-			reads = append(reads, sqldb.Statement{Text: text, Args: []any{named.Args{"receiver": receiver}}, Reset: func() {}, Each: each})
-		}
-	}
-	return times, db.Read(ctx, reads...)
 }

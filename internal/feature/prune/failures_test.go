@@ -67,7 +67,7 @@ func TestAFailureStaysUntilItIsDismissed(t *testing.T) {
 	eachShared(t, func(s shared) {
 		st := s.openFailing(0, "")
 		s.deliver(st, "good", "bad.order", "bad.private")
-		s.wantFailed("will be deleted from " + time.Now().Add(7*day).UTC().Format(time.DateOnly))
+		s.wantFailed("failed for good")
 		time.Sleep(40 * day)
 		s.runAPrune(st)
 		s.once(s.open("other", 0))
@@ -91,7 +91,7 @@ func TestADeclaredRetentionAlsoDeletesFailures(t *testing.T) {
 	eachShared(t, func(s shared) {
 		st := s.openFailing(30*day, "")
 		s.deliver(st, "bad.order")
-		s.wantFailed("will be deleted from " + time.Now().Add(30*day).UTC().Format(time.DateOnly))
+		s.wantFailed("failed for good")
 		time.Sleep(31 * day)
 		s.runAPrune(st)
 		s.want("after its time", "")

@@ -23,8 +23,6 @@ type statements struct {
 	// It leaves out events that have already lost a part of their history, because those were judged before that.
 	undeliveredFor string
 	reopen         string // marks the failure events of the rows @ids as undelivered
-	// endsOfFailures return the service, the own Keep, the headers and the time of the oldest and the newest failure of @receiver.
-	endsOfFailures [2]string
 
 	actionsAmong string // returns the records of actions among the events @ids, and whether their year is still running
 	correctKeep  string // gives the records @ids that year as their own Keep, or none once it is over
@@ -36,7 +34,6 @@ type dialect struct {
 	events, yearAgo                      string // the table with its primary key, and a time
 	inIDs                                string
 	bigint, text                         string // casts
-	failures                             string // the table and the condition for the index of failed deliveries
 	isFailed                             string // a condition that doesn't select that index
 	history                              string // the table h, with the index for an event
 	isHandled, isUndelivered, deliveryOf string // see package failure
@@ -64,12 +61,6 @@ SELECT id, COALESCE(service, ''),
   FROM ` + d.prefix + `event AS e WHERE id `
 	undelivered := d.prefix + `event AS f
          WHERE id ` + d.inIDs + ` AND causation_id IS NOT NULL AND suppressed IS NULL AND ` + d.isUndelivered
-	end := func(order string) string {
-		return `
-SELECT COALESCE(service, ''), COALESCE(keep_seconds, 0), CASE WHEN keep_seconds > 0 THEN COALESCE(headers` + d.text + `, '') ELSE '' END, ended_at
-  FROM (SELECT event_id, ended_at FROM ` + d.failures + ` AND receiver = @receiver` + d.text + ` ORDER BY delivery_id ` + order + ` LIMIT 1) AS h
-  JOIN ` + d.prefix + `event AS e ON e.id = event_id`
-	}
 	return &statements{
 		forget: `DELETE FROM ` + d.prefix + `declaration WHERE kind = @kind` + d.text + ` AND name = @name` + d.text,
 		oldest: `
@@ -88,8 +79,7 @@ SELECT h.id
  CROSS JOIN ` + d.history + `
  WHERE h.event_id = gone.causation_id AND h.failure_event = gone.name AND NOT h.failure_unreceived AND ` + d.isFailed + `
    AND (gone.unknown > 0 OR h.delivery_id IN (SELECT ` + d.deliveryOf + ` FROM ` + undelivered + `))`,
-		reopen:         `UPDATE ` + d.prefix + `history SET failure_unreceived = NULL WHERE id ` + d.inIDs,
-		endsOfFailures: [2]string{end(`ASC`), end(`DESC`)},
+		reopen: `UPDATE ` + d.prefix + `history SET failure_unreceived = NULL WHERE id ` + d.inIDs,
 
 		actionsAmong: `SELECT id, recorded_at > ` + d.yearAgo + ` AND ` + hasYear + ` FROM ` + d.events + ` WHERE id ` + d.inIDs + ` AND ` + isAction,
 		correctKeep: `
@@ -102,7 +92,6 @@ var feature = sqldb.NewFeature("prune",
 		prefix: "waybill.", inIDs: `= ANY(@ids::bigint[])`, bigint: `::bigint`, text: `::text`,
 		events: `waybill.event`, yearAgo: `now() - ` + yearInSeconds + ` * interval '1 second'`,
 		history:   `waybill.history AS h`,
-		failures:  `waybill.history WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome || '' = 'failed' AND retried_at IS NULL`,
 		isHandled: failure.PostgresIsHandled, isUndelivered: failure.PostgresIsUndelivered, deliveryOf: failure.PostgresDeliveryOf,
 		isUnmatched: unmatched.PostgresIsReported,
@@ -111,7 +100,6 @@ var feature = sqldb.NewFeature("prune",
 		prefix: "waybill_", inIDs: `IN (@ids)`,
 		events: `waybill_event FORCE INDEX (PRIMARY)`, yearAgo: `@now - ` + yearInSeconds + ` * 1000000`,
 		history:   `waybill_history AS h FORCE INDEX (by_event)`,
-		failures:  `waybill_history FORCE INDEX (by_failure) WHERE is_failed = 1`,
 		isFailed:  `is_failed = 1`,
 		isHandled: failure.MySQLIsHandled, isUndelivered: failure.MySQLIsUndelivered, deliveryOf: failure.MySQLDeliveryOf,
 		isUnmatched: unmatched.MySQLIsReported,
@@ -120,7 +108,6 @@ var feature = sqldb.NewFeature("prune",
 		prefix: "waybill_", inIDs: `IN (SELECT value FROM json_each(@ids))`,
 		events: `waybill_event NOT INDEXED`, yearAgo: `@now - ` + yearInSeconds + ` * 1000000`,
 		history:   `waybill_history AS h INDEXED BY waybill_history_event`,
-		failures:  `waybill_history INDEXED BY waybill_history_failed WHERE outcome = 'failed' AND retried_at IS NULL`,
 		isFailed:  `outcome = 'failed' AND retried_at IS NULL`,
 		isHandled: failure.SQLiteIsHandled, isUndelivered: failure.SQLiteIsUndelivered, deliveryOf: failure.SQLiteDeliveryOf,
 		isUnmatched: unmatched.SQLiteIsReported,
