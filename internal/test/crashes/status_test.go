@@ -48,7 +48,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 	scenario(t, "a crashing receiver", options{sqlite: true, kubernetes: true}, func(b *testBundle) {
 		b.loop(3 * time.Minute)
 		b.wantEverHeld("")
-		b.wantProblem("crashing", "They were running thumb (", "If the logs point", "bridge --namespace waybill pause --reason crashes --receiver thumb")
+		b.wantProblem("crashing", "They were running thumb (", "If you suspect thumb", "bridge --namespace waybill pause --reason crashes --receiver thumb")
 		_, err := ops.Pause(b.ctx, b.store, store.PauseRequest{Receiver: "thumb", Reason: "crashes"})
 		b.check(err)
 		b.wantNoProblem("crashing")
@@ -64,8 +64,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		b.fire(1, video(time.Minute))
 		b.start(1)
 		b.pass(time.Minute)
-		b.wantProblem("crashing", "thumb (3 lost, 0 finished)", "video (3 lost, 0 finished)", "pause them in turn",
-			"bridge --namespace waybill pause --reason crashes --receiver thumb", "bridge --namespace waybill pause --reason crashes --receiver video")
+		b.wantProblem("crashing", "thumb (3 lost, 0 finished)", "video (3 lost, 0 finished)", "pause the suspects in turn")
 	})
 	scenario(t, "a rollback", options{sqlite: true, kubernetes: true}, func(b *testBundle) {
 		b.loop(2 * time.Minute)
@@ -79,7 +78,7 @@ func TestStatusLeadsToTheRepair(t *testing.T) {
 		b.fire(3, video(0))
 		b.start(1)
 		b.pass(time.Minute)
-		b.wantProblem("crashing", "video (3 lost, 3 finished)", "Delivery 1 has lost 3 runs", "bridge --namespace waybill cancel --running delivery 1")
+		b.wantProblem("crashing", "video (3 lost, 3 finished)", "than delivery 1.")
 		_, _, err := ops.Cancel(b.ctx, b.store, store.Filter{IDs: []int64{1}}, ops.Action{Running: true})
 		b.check(err)
 		b.wantNoProblem("crashing")

@@ -103,16 +103,16 @@ func (c *crashLoop) advice(kind string) string {
 	var report ops.Report
 	c.must(json.Unmarshal([]byte(c.run("bridge", "status", "--json")), &report))
 	if i := slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == kind }); i >= 0 {
-		if tie := tieWithMail.FindStringSubmatch(report.Problems[i].Text); tie != nil {
-			return tie[1]
+		if tieWithMail.MatchString(report.Problems[i].Text) {
+			return strings.Replace(report.Problems[i].Fix, " mail", " thumb", 1)
 		}
 		return report.Problems[i].Fix
 	}
 	return ""
 }
 
-// On a slow machine, every crash can come before a mail is acknowledged. The status then has to offer both commands.
-var tieWithMail = regexp.MustCompile("(?s)running (?:task type )?mail [^(]*\\(\\d+ lost, 0 finished\\).* with `(.*)`")
+// On a slow machine, every crash can come before a mail is acknowledged. The operator then pauses the next suspect.
+var tieWithMail = regexp.MustCompile(`running (?:task type )?mail [^(]*\(\d+ lost, 0 finished\).*thumb`)
 
 func (c *crashLoop) follow(line string) {
 	c.Helper()

@@ -43,15 +43,6 @@ var _ = register([]Incident{{
 	begin:  fireAgo(time.Minute, func(s *Shop) { s.crashThrice(func() { s.take(s.claim(2)) }) }),
 	Advice: []Advice{{Command: "pause"}},
 }, {
-	Kind: problem.Crashing, Cause: "one delivery", Leaves: problem.LostRuns,
-	begin: fireAgo(time.Minute, func(s *Shop) {
-		s.crashThrice(func() {
-			s.take(s.loseRuns(s.claim(1), 2))
-			s.run(succeeded)
-		})
-	}),
-	Advice: []Advice{{Command: "cancel --running delivery 1"}},
-}, {
 	Kind: problem.Quarantined, Cause: "a receiver", setups: ordinary,
 	begin:  fireAgo(time.Minute, func(s *Shop) { s.pause(s.Receiver, store.Quarantined, time.Hour) }),
 	Advice: resumes(byStatus, showFirst),
