@@ -90,11 +90,7 @@ var expiryCauses = read.NewFact(func(ctx context.Context, st store.Store, s *rea
 			found[r.Key] = expiryCause{fails: true, lastError: failed[0].Error}
 			continue
 		}
-		intent, err := intentOf(ctx, st, s, r, e, newest)
-		if err != nil {
-			return nil, err
-		}
-		found[r.Key] = expiryCause{intent: intent}
+		found[r.Key] = expiryCause{intent: intentOf(s, r, e, newest)}
 	}
 	return found, nil
 })

@@ -1,10 +1,8 @@
 package problem
 
 import (
-	"context"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/flow"
@@ -15,9 +13,9 @@ import (
 )
 
 // Some programs want their work to expire: they send each user one nudge and drop the rest, or snooze for a payment that
-// may never come. But such a receiver can also lack slots, so its declaration alone is no excuse. We check a sample of the
-// expired deliveries instead: was each one snoozed, or was its key using all that its rate allows? A concurrency is never
-// an excuse. It doesn't say how much work the program wants, and any slow destination uses it up.
+// may never come. But such a receiver can also lack slots, so its declaration alone is no excuse. We check its newest attempts
+// instead: do snoozes account for the expiries, or were their keys using all that their rates allow? A concurrency is
+// never an excuse. It doesn't say how much work the program wants, and any slow destination uses it up.
 
 // intent says why deliveries expire by design.
 type intent string
@@ -28,7 +26,6 @@ const (
 )
 
 const (
-	checkedExpiries = 20
 	// promptStart is how long a message may wait in the queue of a lane with free slots. Some queues poll once a second.
 	promptStart = 2 * time.Second
 	// usedShare is how much of a limit counts as all of it, because each start takes a moment.
@@ -36,50 +33,28 @@ const (
 )
 
 // intentOf returns "" if the expiries that it can't explain would be a problem by themselves.
-func intentOf(
-	ctx context.Context, st store.Store, s *read.State, r *read.Receiver, e expiries, newest []store.Attempt,
-) (intent, error) {
+func intentOf(s *read.State, r *read.Receiver, e expiries, newest []store.Attempt) intent {
 	if r.IsPaused() || s.Unserved(r.Key, read.Relay) != "" || s.Unserved(r.Key, read.Worker) != "" {
-		return "", nil
+		return ""
 	}
 	runs := read.Where(newest, func(a store.Attempt) bool { return !a.TakenAt.IsZero() })
 	expired := read.Where(newest, func(a store.Attempt) bool { return a.Expired })
 	prompt := startsPromptly(s, r, runs)
-	// A backlog waits in the database, where a delivery can expire long after its snooze has ended.
-	keepsUp := prompt && !s.WaitsFor(r, promptStart)
-	if len(expired) == 0 { // frequent snoozes have pushed them out of the sample
-		if keepsUp && slices.ContainsFunc(runs, isSnooze) {
-			return bySnooze, nil
-		}
-		return "", nil
+	unexplained := read.Where(expired, func(one store.Attempt) bool {
+		used, known := usedKeyLimit(r, one, runs, newest[len(newest)-1].EndedAt)
+		return !used && (known || !prompt || !waitsForKeys(r, runs))
+	})
+	explains := func(rest int) bool { return expiringShare*int64(rest)*e.expired < int64(len(expired))*e.finished }
+	// Each snooze can explain one expiry. But a backlog waits in the database, and can expire long after its snoozes.
+	snoozes := len(read.Where(runs, func(a store.Attempt) bool { return a.DeferredAs == store.Snoozed }))
+	switch {
+	case explains(len(unexplained)):
+		return byKeyLimit
+	case prompt && !s.WaitsFor(r, promptStart) && snoozes > 0 && explains(len(unexplained)-snoozes):
+		return bySnooze
 	}
-	var found intent
-	checked, unexplained := min(len(expired), checkedExpiries), 0
-	for i := range checked {
-		one := expired[i*len(expired)/checked]
-		switch used, known := usedKeyLimit(r, one, runs, newest[len(newest)-1].EndedAt); {
-		case used, !known && prompt && waitsForKeys(r, runs):
-			found = byKeyLimit
-			continue
-		case keepsUp:
-			last, err := lastRunOf(ctx, st, one, runs)
-			if err != nil {
-				return "", err
-			}
-			if isSnooze(last) {
-				found = bySnooze
-				continue
-			}
-		}
-		unexplained++
-	}
-	if expiringShare*int64(unexplained)*e.expired >= int64(checked)*e.finished {
-		return "", nil
-	}
-	return found, nil
+	return ""
 }
-
-func isSnooze(a store.Attempt) bool { return a.DeferredAs == store.Snoozed }
 
 // startsPromptly reports whether the receiver's messages usually find a slot.
 func startsPromptly(s *read.State, r *read.Receiver, runs []store.Attempt) bool {
@@ -121,18 +96,6 @@ func usedKeyLimit(r *read.Receiver, expired store.Attempt, runs []store.Attempt,
 	})
 	life := expired.EndedAt.Sub(expired.DueAt)
 	return float64(len(starts)) >= max(1, math.Floor(usedShare*rate*life.Seconds())), since.After(begin)
-}
-
-// lastRunOf returns the zero value for a delivery that has expired without a run.
-func lastRunOf(ctx context.Context, st store.Store, expired store.Attempt, runs []store.Attempt) (last store.Attempt, err error) {
-	isOwn := func(a store.Attempt) bool { return a.DeliveryID == expired.DeliveryID && !a.TakenAt.IsZero() }
-	if !slices.ContainsFunc(runs, isOwn) {
-		runs, err = st.History(ctx, store.HistoryFilter{Delivery: expired.DeliveryID, Limit: 2})
-	}
-	if i := slices.IndexFunc(runs, isOwn); i >= 0 {
-		last = runs[i]
-	}
-	return last, err
 }
 
 // expiryHints mentions the expiries that aren't a problem, because a limit can also be too low by mistake.
