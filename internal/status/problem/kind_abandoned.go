@@ -12,7 +12,7 @@ const Abandoned Kind = "abandoned"
 
 var abandonedKind = definition{
 	Kind:      Abandoned,
-	Meaning:   "A subscription hasn't had a running process for a day.",
+	Meaning:   "A subscription hasn't had a running process for a long time.",
 	Reporters: []reporter{abandoned},
 	Remedy: forReceiver("Start its program again. If you no longer need it, preview the unsubscribe with this command, "+
 		"then repeat it without --dry-run:",

@@ -17,7 +17,7 @@ const BatchOverdue Kind = "batch_overdue"
 
 var batchOverdueKind = definition{
 	Kind:      BatchOverdue,
-	Meaning:   "All of this batch's deliveries finished over 2 minutes ago, but it is still open.",
+	Meaning:   "All of a batch's deliveries have finished, but it is still open.",
 	Reads:     dueBatches,
 	Reporters: []reporter{overdueBatches},
 	Unless:    allWritesRefused,

@@ -16,7 +16,7 @@ const Crashing Kind = "crashing"
 
 var crashingKind = definition{
 	Kind:    Crashing,
-	Meaning: "Three workers have exited soon after starting, within 5 minutes (20 if runs were lost).",
+	Meaning: "Workers keep exiting soon after they start.",
 	Reads:   crashLoop,
 	Unless:  allWritesRefused,
 	Remedy: always("Roll back to the previous release, or give the workers more memory. To list the processes:",

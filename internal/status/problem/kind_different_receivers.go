@@ -18,8 +18,8 @@ const DifferentReceivers Kind = "different_receivers"
 
 var differentReceiversKind = definition{
 	Kind: DifferentReceivers,
-	Meaning: "Workers are getting messages for a receiver that they don't declare, which delays its deliveries. If it " +
-		"belongs to their own service, Waybill allows 10 minutes for a deployment before it reports this.",
+	Meaning: "Workers are getting messages for a receiver that they don't declare, which delays its deliveries. A deployment " +
+		"doesn't count.",
 	Remedy: always("Give each program its own lane, and run the same release on all of a lane's workers. "+
 		"To list the processes:", command.Processes),
 }

@@ -18,9 +18,8 @@ import (
 const DifferentRetention Kind = "different_retention"
 
 var differentRetentionKind = definition{
-	Kind: DifferentRetention,
-	Meaning: "A relay or worker doesn't set the shorter `Keep` that other processes have recorded for its service, or " +
-		"has been holding up a shorter one for 10 minutes.",
+	Kind:      DifferentRetention,
+	Meaning:   "The relays and workers of a service disagree about its `Keep`.",
 	Reads:     recordedTimes,
 	Reporters: []reporter{differentRetentions},
 }

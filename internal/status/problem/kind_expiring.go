@@ -18,7 +18,7 @@ const Expiring Kind = "expiring"
 
 var expiringKind = definition{
 	Kind:      Expiring,
-	Meaning:   "At least a fifth of a receiver's deliveries keep expiring, and not because of a snooze or a rate per key.",
+	Meaning:   "Many of a receiver's deliveries keep expiring, and not because of a snooze or a rate per key.",
 	Reads:     expiryCauses,
 	Reporters: []reporter{expiring},
 	Links:     expiringButtons,

@@ -18,8 +18,8 @@ const HousekeepingFailing Kind = "housekeeping_failing"
 
 var housekeepingFailingKind = definition{
 	Kind: HousekeepingFailing,
-	Meaning: "For about 2 minutes, a process has been failing to delete old events, to write its heartbeat, to record " +
-		"statistics, or to record what its service declares, such as a shorter retention that other processes lack.",
+	Meaning: "A process keeps failing to delete old events, to write its heartbeat, to record statistics, or to record what " +
+		"its service declares.",
 	Reporters: []reporter{failingJobs},
 	Unless:    allWritesRefused,
 	Remedy: always("Deliveries continue. Do what the error says, or remove the cause that it names, such as a foreign key, "+

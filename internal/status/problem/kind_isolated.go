@@ -16,7 +16,7 @@ const Isolated Kind = "isolated"
 
 var isolatedKind = definition{
 	Kind:    Isolated,
-	Meaning: "Deliveries have lost three runs, so they are waiting to run one at a time.",
+	Meaning: "Deliveries have lost several runs, so they are waiting to run one at a time.",
 	Reads:   isolatedRows,
 	Remedy: func(f Finding) Remedy {
 		return do("This ends by itself. If you know that they didn't cause the crashes, run them all now:", command.RetryNow(f.Receiver(), ""))

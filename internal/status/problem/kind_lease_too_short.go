@@ -17,7 +17,7 @@ const LeaseTooShort Kind = "lease_too_short"
 
 var leaseTooShortKind = definition{
 	Kind:      LeaseTooShort,
-	Meaning:   "One in ten messages only reaches a worker after its lease has expired.",
+	Meaning:   "Many messages only reach a worker after their lease has expired.",
 	Reads:     rulesChanged,
 	Reporters: []reporter{shortLeases},
 	Remedy: forLane("These messages are sent twice, which wastes the workers' time. To measure how long the lease should be:",

@@ -13,8 +13,8 @@ const OldTransaction Kind = "old_transaction"
 
 var oldTransactionKind = definition{
 	Kind: OldTransaction,
-	Meaning: "For 5 minutes, a transaction, a replica or a replication slot has been preventing the cleanup of dead " +
-		"rows, which slows down the relays. Or an idle transaction is blocking a key that it has fired.",
+	Meaning: "A transaction, a replica or a replication slot is preventing the cleanup of dead rows, which slows down the " +
+		"relays. Or an idle transaction is blocking a key that it has fired.",
 	Reporters: []reporter{idleTransaction, oldTransaction},
 	Remedy: always("End the transaction in the program that opened it, then check that the problem clears:",
 		command.WatchStatus),

@@ -14,7 +14,7 @@ const Paused Kind = "paused"
 
 var pausedKind = definition{
 	Kind:      Paused,
-	Meaning:   "Deliveries are waiting because of a pause that started more than a day ago.",
+	Meaning:   "Deliveries are waiting because of a pause that is so old that it may have been forgotten.",
 	Reporters: []reporter{forgottenPauses, forgottenKeyPauses},
 }
 

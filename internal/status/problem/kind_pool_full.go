@@ -13,9 +13,8 @@ const PoolFull Kind = "pool_full"
 
 var poolFullKind = definition{
 	Kind: PoolFull,
-	Meaning: "For 30 seconds, every call in a process has had to wait for a connection from its PostgreSQL pool. On " +
-		"MySQL, the server has reached `max_connections`, or has been refusing a process's new connections for 15" +
-		" seconds, or `OnTx` receivers have been short of connections for 2 minutes.",
+	Meaning: "A process keeps having to wait for a connection from its PostgreSQL pool. On MySQL, the server is refusing new " +
+		"connections, or `OnTx` receivers are short of them.",
 	Reporters: []reporter{fullPools, fullServer},
 	Remedy: always("Nothing is lost. Raise pool_max_conns (and your pooler's pool size), or find out what is holding the connections. "+
 		"Then check that the problem clears:",

@@ -16,10 +16,9 @@ import (
 const Quiet Kind = "quiet"
 
 var quietKind = definition{
-	Kind: Quiet,
-	Meaning: "No events have arrived for an hour, although this time of day was busy on each of the last 3 days and a " +
-		"week ago.",
-	Reads: unusuallyQuiet,
+	Kind:    Quiet,
+	Meaning: "Events have stopped arriving for a receiver that is usually busy at this time of day.",
+	Reads:   unusuallyQuiet,
 	Remedy: forReceiver("Check that your application is still firing these events. To list the latest deliveries:",
 		command.ListNewest),
 }

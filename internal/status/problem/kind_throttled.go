@@ -17,7 +17,7 @@ const Throttled Kind = "throttled"
 var throttledKind = definition{
 	Kind:          Throttled,
 	RetriesFailed: true,
-	Meaning:       "A destination is asking you to slow down, and deliveries have been waiting for 5 minutes.",
+	Meaning:       "Deliveries are waiting because their destination is asking you to slow down.",
 	Effect:        NamesState,
 	Links:         showDeliveries,
 }

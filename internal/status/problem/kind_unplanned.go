@@ -16,10 +16,8 @@ const Unplanned Kind = "unplanned"
 
 var unplannedKind = definition{
 	Kind: Unplanned,
-	Meaning: "A running relay still hasn't created a receiver's deliveries 2 minutes after the event. " +
-		"That can happen to an event from a program that doesn't declare the receiver, or to a failure event if a key " +
-		"or targets function fails. " +
-		"This is also reported when such an event has lost its place in the order.",
+	Meaning: "A running relay hasn't created a receiver's deliveries for an event, for example because a key or targets " +
+		"function fails, or such an event has lost its place in the order.",
 	Reporters: []reporter{unplanned},
 	Unless:    allWritesRefused,
 	Remedy:    forReceiver("Nothing is lost, and the relay keeps trying. To list what is waiting:", listPending),
