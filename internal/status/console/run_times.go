@@ -35,13 +35,8 @@ func (h *Histories) RunTimes(ctx context.Context, report *ops.Report, receiver s
 	if known, ok := h.times.Load(key); ok {
 		return known.(*RunTimes), nil
 	}
-	table := figures.TableOf(r.store)
 	names, _ := r.namesInFigures(receiver)
-	minutes, err := h.minutes.Read(ctx, table, names, begin, current)
-	if err != nil {
-		return nil, err
-	}
-	runs, sampled, err := table.Runs(ctx, names, placesToRead(minutes, begin))
+	runs, sampled, err := figures.TableOf(r.store).Runs(ctx, names, begin)
 	if err != nil {
 		return nil, err
 	}
@@ -73,35 +68,6 @@ func keepOnly(times *sync.Map, minute int64) {
 			times.Delete(key)
 		}
 	}
-}
-
-const (
-	mostPlaces = 336 // two for each hour of a week
-	// tallyDelay is how long a worker can take to count a run, which can then land in the next minute.
-	tallyDelay = 10 * time.Second
-)
-
-// placesToRead returns the times at which a sample of the history should begin. They are minutes in which the receiver
-// has run, so that the sample also finds a daily report among millions of other deliveries.
-func placesToRead(minutes []figures.Minute, begin time.Time) []time.Time {
-	var active []time.Time
-	var last time.Time
-	for _, minute := range minutes {
-		if minute.Succeeded+minute.Failed+minute.Retried == 0 {
-			continue
-		}
-		at := minute.At
-		if at.Sub(last) > time.Minute && at.After(begin) {
-			at = at.Add(-tallyDelay)
-		}
-		active, last = append(active, at), minute.At
-	}
-	places := []time.Time{begin}
-	count := min(len(active), mostPlaces)
-	for i := range count {
-		places = append(places, active[i*len(active)/count])
-	}
-	return places
 }
 
 func timingOf(at time.Time, runs []figures.Run) Timing {

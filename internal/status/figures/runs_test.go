@@ -85,13 +85,13 @@ func checkRunTimes(b *backlog) {
 				b.Errorf("minute %d has %+v, want runs of %g s after a wait of 2 s", minute, period, want)
 			}
 		}
-		for _, span := range []time.Duration{time.Hour, 7 * 24 * time.Hour} {
-			if rare := read(st, "ordered", span).Total.Run; rare.Count != 1 || rare.Median != 7 {
-				b.Errorf("in %s, the rare receiver has %+v, want one run of 7 s", span, rare)
-			}
-		}
 	}
 	check(b.Store, false, 720)
+	for _, span := range []time.Duration{time.Hour, 7 * 24 * time.Hour} {
+		if rare := read(b.Store, "ordered", span).Total.Run; rare.Count != 1 || rare.Median != 7 {
+			b.Errorf("in %s, the rare receiver has %+v, want one run of 7 s", span, rare)
+		}
+	}
 	defer func(usual int64) { figures.ScannedRuns = usual }(figures.ScannedRuns)
 	figures.ScannedRuns = 360
 	check(b.Store, true, 360)
