@@ -21,21 +21,20 @@ import (
 
 // changeData is an action with what it concerns. A page shows it first, and then a form does it.
 type changeData struct {
-	Action   string       `json:"action"`
-	Text     string       `json:"text"`               // what will happen, or what has happened
-	Count    int          `json:"count"`              // deliveries, events or incoming rows
-	DryRun   bool         `json:"dry_run"`            // nothing has changed
-	Set      string       `json:"set,omitempty"`      // of a dry run; an action with this parameter changes nothing else
-	Token    string       `json:"token,omitempty"`    // of a dry run; an action with this parameter happens at most once
-	Added    int          `json:"added,omitempty"`    // deliveries that a replay creates
-	Reopened int          `json:"reopened,omitempty"` // settled deliveries that a replay sends again
-	Note     string       `json:"note,omitempty"`     // what the selection leaves out
-	Undo     string       `json:"undo,omitempty"`     // of a cancel: the parameter undo of the retry that reverses it
-	Stopped  bool         `json:"stopped,omitempty"`  // an error has ended it halfway
-	Next     *url.URL     `json:"-"`                  // the preview of a remedy's next step
-	Fields   url.Values   `json:"-"`                  // of the form
-	Others   []helpButton `json:"-"`                  // matching deliveries that the action leaves alone, with the action for them if there is one
-	Possible bool         `json:"-"`                  // it changes something, even if Count is 0
+	Action   string     `json:"action"`
+	Text     string     `json:"text"`               // what will happen, or what has happened
+	Count    int        `json:"count"`              // deliveries, events or incoming rows
+	DryRun   bool       `json:"dry_run"`            // nothing has changed
+	Set      string     `json:"set,omitempty"`      // of a dry run; an action with this parameter changes nothing else
+	Token    string     `json:"token,omitempty"`    // of a dry run; an action with this parameter happens at most once
+	Added    int        `json:"added,omitempty"`    // deliveries that a replay creates
+	Reopened int        `json:"reopened,omitempty"` // settled deliveries that a replay sends again
+	Note     string     `json:"note,omitempty"`     // what the selection leaves out
+	Undo     string     `json:"undo,omitempty"`     // of a cancel: the parameter undo of the retry that reverses it
+	Stopped  bool       `json:"stopped,omitempty"`  // an error has ended it halfway
+	Next     *url.URL   `json:"-"`                  // the preview of a remedy's next step
+	Fields   url.Values `json:"-"`                  // of the form
+	Possible bool       `json:"-"`                  // it changes something, even if Count is 0
 }
 
 // changeTimeout is long, because a change can concern a million deliveries.

@@ -5,12 +5,10 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -131,23 +129,20 @@ func retry(ctx context.Context, r *request, a ops.Action) (c changeData, err err
 	if err != nil || q.Lost {
 		return c, err
 	}
-	changed := []string{"failed"}
-	if q.Now {
-		changed = append(changed, stored.Retrying)
-	}
-	if q.Early {
-		changed = append(changed, stored.Scheduled)
-	}
-	if c.Others, err = r.others(ctx, q, a, changed, stored.Waiting, "running"); err != nil {
-		return c, err
-	}
-	return c, r.explainNone(ctx, q, a, &c)
+	return c, r.explain(ctx, q, a, &c, "without a status, a retry only covers what has failed, and what you include below")
 }
 
-// explainNone keeps a preview from saying that nothing matches, if something does but can't be changed.
-func (r *request) explainNone(ctx context.Context, q query, a ops.Action, c *changeData) error {
-	isOnScreen := r.Form.Has("id") || r.FormValue("back") == "deliveries"
-	if r.api || !a.DryRun || !isOnScreen || c.Count > 0 || c.Note != "" || c.Others != nil {
+// explain tells the user of a preview why rows on the screen won't change. byDefault says what the action covers if the
+// selection doesn't have a status, as on the tab All.
+func (r *request) explain(ctx context.Context, q query, a ops.Action, c *changeData, byDefault string) error {
+	isFromList := r.FormValue("back") == "deliveries"
+	switch {
+	case r.api || !a.DryRun || !(isFromList || (r.Form.Has("id") && c.Count == 0)):
+		return nil
+	case byDefault != "" && !q.has("status"):
+		c.Note = strings.TrimPrefix(c.Note+"; "+byDefault+": for the others, choose their tab in the list first", "; ")
+		return nil
+	case c.Count > 0 || c.Note != "":
 		return nil
 	}
 	q.Limit = 1
@@ -160,29 +155,6 @@ func (r *request) explainNone(ctx context.Context, q query, a ops.Action, c *cha
 		c.Note = fmt.Sprintf("delivery %d matches, but a %s can't change it. %s", example.ID, q.Verb, strings.TrimSuffix(example.Text, "."))
 	}
 	return err
-}
-
-// others describes what a preview leaves out of a selection without a status, such as the rows of the tab All. changed has
-// the tabs that the action covers, and impossible those that it can't.
-func (r *request) others(ctx context.Context, q query, a ops.Action, changed []string, impossible ...string) (all []helpButton, err error) {
-	isFromList := r.Form.Has("id") || r.FormValue("back") == "deliveries"
-	if r.api || !a.DryRun || !isFromList || q.has("status") || (q.Error != "" && !r.User.Payloads) {
-		return nil, nil
-	}
-	counts, err := countByWord(ctx, r.storeToSelect(q), q.Filter, tabWords)
-	for _, word := range tabWords {
-		count := counts[word]
-		if count.Deliveries == 0 || slices.Contains(changed, word) {
-			continue
-		}
-		other := helpButton{Text: countText(count) + " " + word}
-		if !slices.Contains(impossible, word) {
-			form := url.Values{"q": {q.with("status", word)}, "id": r.Form["id"], "back": r.Form["back"]}
-			other.Path = r.view.action.name + "?" + form.Encode()
-		}
-		all = append(all, other)
-	}
-	return all, err
 }
 
 func earlyText(a ops.Action, early bool) string {
@@ -225,12 +197,8 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 	if err != nil {
 		return c, err
 	}
-	changed := []string{stored.Retrying, stored.Waiting, stored.Scheduled, "running"} // the text has the running ones
 	if asked.Dismisses() {
-		changed = append(changed, "failed")
+		return c, r.explain(ctx, q, a, &c, "")
 	}
-	if c.Others, err = r.others(ctx, q, a, changed, "succeeded", "cancelled"); err != nil {
-		return c, err
-	}
-	return c, r.explainNone(ctx, q, a, &c)
+	return c, r.explain(ctx, q, a, &c, "without a status, a cancel only covers what is unfinished")
 }

@@ -41,8 +41,9 @@ func TestEverydayJobsInABrowser(t *testing.T) {
 
 		search("receiver:crm.notify")
 		page.Click("Cancel all matching")
-		page.WaitFor("2 failed")
-		page.Click("Cancel those instead")
+		page.WaitFor("choose their tab in the list first")
+		search("receiver:crm.notify status:failed")
+		page.Click("Cancel all matching")
 		page.WaitFor("2 deliveries to crm.notify would be cancelled")
 
 		search("receiver:mail.receipt")
