@@ -10,7 +10,7 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-func (b *storeBundle) countByStatus(filter store.Filter) map[waybill.Status]console.StatusCount {
+func (b *storeBundle) countByStatus(filter store.Filter) map[string]console.StatusCount {
 	b.Helper()
 	counts, err := console.CountByStatus(b.Context(), b, filter)
 	b.must(err)
@@ -27,9 +27,9 @@ func TestCountsAreExactOrALowerBound(t *testing.T) {
 		b.fire(2)
 		b.end("crm", succeeded)
 		b.fire(1)
-		equal(b, "a small outbox", b.countByStatus(store.Filter{}), map[waybill.Status]console.StatusCount{
-			"": exactly(6), waybill.Failed: exactly(3), waybill.Pending: exactly(1), waybill.Succeeded: exactly(2),
-			waybill.Queued: exactly(0), waybill.Running: exactly(0), waybill.Cancelled: exactly(0),
+		equal(b, "a small outbox", b.countByStatus(store.Filter{}), map[string]console.StatusCount{
+			"": exactly(6), "failed": exactly(3), "waiting": exactly(1), "succeeded": exactly(2),
+			"retrying": exactly(0), "scheduled": exactly(0), "running": exactly(0), "cancelled": exactly(0),
 		})
 
 		targets := make([]waybill.Target, 25_000)
@@ -43,9 +43,9 @@ func TestCountsAreExactOrALowerBound(t *testing.T) {
 		b.end("crm", succeeded)
 		all := b.countByStatus(store.Filter{})
 		equal(b, "all", all[""], atLeast(10_000))
-		equal(b, "pending", all[waybill.Pending], atLeast(10_000))
-		equal(b, "old failed ones", all[waybill.Failed], exactly(3))
-		equal(b, "new successes", all[waybill.Succeeded], atLeast(1))
-		equal(b, "pending ones of a key", b.countByStatus(store.Filter{Target: "7"})[waybill.Pending], exactly(1))
+		equal(b, "scheduled", all["scheduled"], atLeast(10_000))
+		equal(b, "old failed ones", all["failed"], exactly(3))
+		equal(b, "new successes", all["succeeded"], atLeast(1))
+		equal(b, "scheduled ones of a key", b.countByStatus(store.Filter{Target: "7"})["scheduled"], exactly(1))
 	})
 }

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -373,58 +372,28 @@ func (r *request) searchInstead(search string) (any, error) {
 	return redirect("deliveries?" + url.Values{"q": {search}}.Encode()), nil
 }
 
-// tabWords divide the deliveries as the command status does, so each delivery is in one tab.
-var tabWords = []string{"failed", stored.Retrying, stored.Waiting, stored.Scheduled, "running", "succeeded", "cancelled"}
-
 func (r *request) tabs(q query) (all []tab, err error) {
 	current := string(q.Status) + q.State
-	words := append([]string{""}, tabWords...)
+	words := append([]string{""}, console.StatusWords...)
 	if !slices.Contains(words, current) {
 		words = append(words, current)
 	}
 	var counts map[string]console.StatusCount
 	if q.Error == "" || r.User.Payloads { // otherwise a count would reveal what the errors hide
-		if counts, err = countByWord(r.Context(), r.storeToSelect(q), q.Filter, words); err != nil {
+		if counts, err = console.CountByStatus(r.Context(), r.storeToSelect(q), q.Filter); err != nil {
 			return nil, err
 		}
 	}
 	for _, word := range words {
 		one := tab{Status: word, Query: q.with("status", word), Current: word == current}
-		if count := counts[word]; count.Exact || count.Deliveries > 0 {
-			one.Count = countText(count)
+		if count := counts[word]; count.Exact {
+			one.Count = number(count.Deliveries)
+		} else if count.Deliveries > 0 {
+			one.Count = number(count.Deliveries) + "+"
 		}
 		all = append(all, one)
 	}
 	return all, nil
-}
-
-func countText(count console.StatusCount) string {
-	if count.Exact {
-		return number(count.Deliveries)
-	}
-	return number(count.Deliveries) + "+"
-}
-
-// countedUpTo is where a count of a state stops, as console.CountByStatus does for a status.
-const countedUpTo = 10_000
-
-// countByWord is console.CountByStatus for words that can also be states.
-func countByWord(
-	ctx context.Context, st store.Store, filter store.Filter, words []string,
-) (map[string]console.StatusCount, error) {
-	filter.Status, filter.State = "", ""
-	byStatus, err := console.CountByStatus(ctx, st, filter)
-	counts := map[string]console.StatusCount{}
-	for _, word := range words {
-		count, isStatus := byStatus[waybill.Status(word)]
-		if !isStatus && err == nil {
-			filter.State = word
-			count.Deliveries, err = st.Matching(ctx, store.CountRequest{Filter: filter, UpTo: countedUpTo + 1})
-			count = console.StatusCount{Deliveries: min(count.Deliveries, countedUpTo), Exact: count.Deliveries <= countedUpTo}
-		}
-		counts[word] = count
-	}
-	return counts, err
 }
 
 // OnTab reports whether the page shows the tab of a status.

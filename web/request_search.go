@@ -24,7 +24,7 @@ var otherWords = func() (all []string) {
 
 // searchWords are what a search can have, in the order in which the search field offers them.
 func searchWords() (all []string) {
-	for _, word := range tabWords {
+	for _, word := range console.StatusWords {
 		all = append(all, "status:"+word)
 	}
 	return append(all, otherWords...)

@@ -1,9 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
@@ -22,8 +25,12 @@ const (
 	countedIDs  = 25_000
 )
 
-// CountByStatus counts the deliveries that a filter selects with each status. The empty status has their sum.
-func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (map[waybill.Status]StatusCount, error) {
+// StatusWords divide the deliveries as the command status does, so each delivery has exactly one of them.
+var StatusWords = []string{"failed", stored.Retrying, stored.Waiting, stored.Scheduled, "running", "succeeded", "cancelled"}
+
+// CountByStatus counts the deliveries that a filter selects with each of the StatusWords. The empty word has their sum.
+// If the filter has another word as its status, that is counted too.
+func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (map[string]StatusCount, error) {
 	if err := read.CheckBatch(ctx, st, filter); err != nil {
 		return nil, err
 	}
@@ -31,22 +38,28 @@ func CountByStatus(ctx context.Context, st store.Store, filter store.Filter) (ma
 	if err != nil {
 		return nil, err
 	}
-	counts := map[waybill.Status]StatusCount{}
+	counts := map[string]StatusCount{}
 	sum := StatusCount{Exact: true}
-	for _, status := range Statuses() {
+	words := StatusWords
+	if own := cmp.Or(filter.State, string(filter.Status)); own != "" && !slices.Contains(words, own) {
+		words = append(slices.Clone(words), own)
+	}
+	for i, word := range words {
+		status, state, _ := stored.ParseStatus(word)
+		filter.Status, filter.State = waybill.Status(status), state
 		var leftOut int64
-		if filter.Batch == 0 && (status == waybill.Succeeded || status == waybill.Cancelled) { // a batch has an index
+		if filter.Batch == 0 && (filter.Status == waybill.Succeeded || filter.Status == waybill.Cancelled) { // a batch has an index
 			leftOut = above
 		}
-		filter.Status = status
 		n, err := st.Matching(ctx, store.CountRequest{Filter: filter, UpTo: countedUpTo + 1, Above: leftOut})
 		if err != nil {
 			return nil, err
 		}
 		count := StatusCount{Deliveries: min(n, countedUpTo), Exact: n <= countedUpTo && leftOut == 0}
-		counts[status] = count
-		sum.Deliveries += count.Deliveries
-		sum.Exact = sum.Exact && count.Exact
+		if counts[word] = count; i < len(StatusWords) {
+			sum.Deliveries += count.Deliveries
+			sum.Exact = sum.Exact && count.Exact
+		}
 	}
 	if !sum.Exact {
 		sum.Deliveries = min(sum.Deliveries, countedUpTo)
@@ -67,13 +80,6 @@ func lastUncountedID(ctx context.Context, st store.Store) (int64, error) {
 		return 0, err
 	}
 	return last, nil
-}
-
-// Statuses returns the statuses of deliveries: failed, and then the others in the order of a delivery's life.
-func Statuses() []waybill.Status {
-	return []waybill.Status{
-		waybill.Failed, waybill.Pending, waybill.Queued, waybill.Running, waybill.Succeeded, waybill.Cancelled,
-	}
 }
 
 // CountIncoming returns how many incoming rows there are, and how many of them cannot be fired.
