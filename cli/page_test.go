@@ -128,19 +128,23 @@ func checkStatus(t *testing.T, path, status string) {
 	}
 }
 
-// All commands in the pages must exist, with their flags.
+// All commands in the pages must exist, with their flags. The clock is fixed, because a time such as 06:35 is refused
+// until that time of the day.
 func TestCommandsOnPages(t *testing.T) {
 	t.Parallel()
-	for line, page := range commandsOnPages(t) {
-		a := newApp("bridge", waybill.NewRegistry("shop"))
-		var out, stderr output
-		a.root.SetOut(&out)
-		a.root.SetErr(&stderr)
-		a.execute(t.Context(), append(strings.Fields(line), "--help"))
-		if !strings.Contains(out.String(), "Usage:") || stderr.String() != "" {
-			t.Errorf("%s: bridge %s --help prints no usage: %s%s", page, line, &out, &stderr)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(night.Add(17 * time.Hour)))
+		for line, page := range commandsOnPages(t) {
+			a := newApp("bridge", waybill.NewRegistry("shop"))
+			var out, stderr output
+			a.root.SetOut(&out)
+			a.root.SetErr(&stderr)
+			a.execute(t.Context(), append(strings.Fields(line), "--help"))
+			if !strings.Contains(out.String(), "Usage:") || stderr.String() != "" {
+				t.Errorf("%s: bridge %s --help prints no usage: %s%s", page, line, &out, &stderr)
+			}
 		}
-	}
+	})
 }
 
 // commandsOnPages returns a page for each command line.
