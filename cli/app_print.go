@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/phrase"
@@ -41,7 +39,6 @@ func (t *table) add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// print cuts the last column at the width of a terminal, if it is text. Pipes get all.
 func (t *table) print(out io.Writer) {
 	widths := make([]int, len(t.rows[0]))
 	for _, row := range t.rows {
@@ -49,17 +46,11 @@ func (t *table) print(out io.Writer) {
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 		}
 	}
-	width := terminalWidth(out)
 	for _, row := range t.rows {
 		var line strings.Builder
 		for i, cell := range row {
-			isText := i < t.left || (t.lastLeft && i == len(row)-1)
-			if isText && i == len(row)-1 && width > 0 {
-				cell = shorten(cell, max(width-utf8.RuneCountInString(line.String()), minText))
-				widths[i] = 0
-			}
-			pad := strings.Repeat(" ", max(widths[i]-utf8.RuneCountInString(cell), 0))
-			if isText {
+			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
+			if i < t.left || (t.lastLeft && i == len(row)-1) {
 				line.WriteString(cell + pad + "  ")
 			} else {
 				line.WriteString(pad + cell + "  ")
@@ -67,26 +58,6 @@ func (t *table) print(out io.Writer) {
 		}
 		fmt.Fprintln(out, strings.TrimRight(line.String(), " "))
 	}
-}
-
-// minText is how much of a text a narrow terminal shows.
-const minText = 20
-
-func shorten(text string, width int) string {
-	if runes := []rune(text); len(runes) > width {
-		return string(runes[:width-1]) + "…"
-	}
-	return text
-}
-
-// terminalWidth returns 0 if out is not a terminal.
-func terminalWidth(out io.Writer) int {
-	if file, ok := out.(*os.File); ok {
-		if width, _, err := term.GetSize(int(file.Fd())); err == nil {
-			return width
-		}
-	}
-	return 0
 }
 
 // printable is for every name and error that a command prints.

@@ -140,30 +140,6 @@ func TestQuestionInterrupted(t *testing.T) {
 	poll.Until(t, "the error", func() bool { return strings.Contains(tty.screen.String(), "\r\nbridge: interrupted\r\n") })
 }
 
-// A terminal cuts long errors, so that each delivery has one line. A pipe gets all.
-func TestTableFitsTerminal(t *testing.T) {
-	t.Parallel()
-	tty := newTerminal(t)
-	size := [4]uint16{24, 50} // rows and columns
-	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, tty.Fd(), syscall.TIOCSWINSZ, uintptr(unsafe.Pointer(&size))); errno != 0 {
-		t.Fatal(errno)
-	}
-	table := newTable(2, "DELIVERY", "ERROR")
-	table.add(1, strings.Repeat("é", 100))
-	table.add(2, "short")
-	table.print(tty.command)
-	want := "DELIVERY  ERROR\r\n1         " + strings.Repeat("é", 39) + "…\r\n2         short\r\n"
-	poll.Until(t, "the table", func() bool { return strings.HasSuffix(tty.screen.String(), "short\r\n") })
-	if got := tty.screen.String(); got != want {
-		t.Errorf("the terminal has\n%q, want\n%q", got, want)
-	}
-	var pipe strings.Builder
-	table.print(&pipe)
-	if !strings.Contains(pipe.String(), strings.Repeat("é", 100)) {
-		t.Errorf("a pipe gets\n%s", &pipe)
-	}
-}
-
 func TestRetryAsksIfAFailureEventHasFired(t *testing.T) {
 	t.Parallel()
 	b := setupRefunded(t)
