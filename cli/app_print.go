@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -37,6 +38,19 @@ func (t *table) add(cells ...any) {
 		row[i] = printable(fmt.Sprint(cell))
 	}
 	t.rows = append(t.rows, row)
+}
+
+// omitUnused removes a group of columns if all their cells are blank.
+func (t *table) omitUnused(blank string, headings ...string) {
+	first := slices.Index(t.rows[0], headings[0])
+	for _, row := range t.rows[1:] {
+		if slices.ContainsFunc(row[first:first+len(headings)], func(cell string) bool { return cell != blank }) {
+			return
+		}
+	}
+	for i, row := range t.rows {
+		t.rows[i] = slices.Delete(row, first, first+len(headings))
+	}
 }
 
 func (t *table) print(out io.Writer) {

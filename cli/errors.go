@@ -111,23 +111,13 @@ func printCauses(out io.Writer, causes []ops.Cause, none string, now time.Time) 
 		return
 	}
 	receiver := receiverHeading(causes, func(cause ops.Cause) string { return cause.Receiver })
-	heading := []string{receiver, "ATTEMPTS", "FAILED", "FIRST (UTC)", "LAST (UTC)", "DELIVERY", "ERROR"}
-	hasTypes := slices.ContainsFunc(causes, func(cause ops.Cause) bool { return cause.Types != nil })
-	if hasTypes { // there it only shifts the error's free text, so scripts can still count fields
-		heading = slices.Insert(heading, len(heading)-1, "TYPE")
-	}
-	table := newTable(1, heading...)
+	table := newTable(1, receiver, "ATTEMPTS", "FAILED", "FIRST (UTC)", "LAST (UTC)", "DELIVERY", "TYPE", "ERROR")
 	table.lastLeft = true
 	for _, cause := range causes {
-		cells := []any{
-			receiverCell(cause.Receiver), cause.Attempts, cause.Failed,
-			phrase.Clock(cause.First, now), phrase.Clock(cause.Last, now), cause.Delivery,
-		}
-		if hasTypes {
-			cells = append(cells, typesCell(cause.Types))
-		}
-		table.add(append(cells, phrase.Brief(cause.Error))...)
+		table.add(receiverCell(cause.Receiver), cause.Attempts, cause.Failed, phrase.Clock(cause.First, now),
+			phrase.Clock(cause.Last, now), cause.Delivery, typesCell(cause.Types), phrase.Brief(cause.Error))
 	}
+	table.omitUnused("-", "TYPE")
 	table.print(out)
 	named := map[string]bool{}
 	for _, cause := range causes {

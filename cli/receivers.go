@@ -27,8 +27,8 @@ func (a *app) receiversCommand() *cobra.Command {
 ATTEMPTS shows how many attempts a delivery gets, and the time from the first to the last one.
 Random jitter can add up to a fifth to that time.
 
-A second table shows the declared ordering and limits. To see the limits that are in effect
-right now, use "bridge limit".
+A second table shows the declared failure events, ordering and limits. To see the limits that are
+in effect right now, use "bridge limit".
 
 If you don't give a receivers file, the command lists the receivers of the running relays and
 workers, with their lanes, and all subscribers.
@@ -87,9 +87,7 @@ func printDeclarations(out io.Writer, declarations []ops.Declaration) {
 			planner.Span(d.Lease), planner.Span(d.Timeout), attempts)
 	}
 	table.print(out)
-	printFlows(out, declarations)
-	printFailureEvents(out, declarations)
-	printSubscribers(out, declarations)
+	printOptions(out, declarations)
 }
 
 func printReported(out io.Writer, reported []ops.Declaration) {
@@ -98,44 +96,25 @@ func printReported(out io.Writer, reported []ops.Declaration) {
 		table.add(receiverCell(d.Receiver), cmp.Or(d.Lane, "-"))
 	}
 	table.print(out)
-	printFlows(out, reported)
-	printSubscribers(out, reported)
+	printOptions(out, reported)
 }
 
-// printFlows prints the declared order and limits, if there are any.
-func printFlows(out io.Writer, declarations []ops.Declaration) {
-	table := newTable(2, declaredHeading(declarations), "FLOW")
-	for _, d := range declarations {
-		if d.Flow != nil {
-			table.add(receiverCell(d.Receiver), d.Flow)
-		}
-	}
-	if len(table.rows) > 1 {
-		fmt.Fprintln(out)
-		table.print(out)
-	}
-}
-
-// printFailureEvents prints the declared failure events, if there are any.
-func printFailureEvents(out io.Writer, declarations []ops.Declaration) {
-	table := newTable(2, declaredHeading(declarations), "ON FAILURE")
-	for _, d := range declarations {
-		if d.OnFailure != "" {
-			table.add(receiverCell(d.Receiver), d.OnFailure)
-		}
-	}
-	if len(table.rows) > 1 {
-		fmt.Fprintln(out)
-		table.print(out)
-	}
-}
-
-func printSubscribers(out io.Writer, declarations []ops.Declaration) {
+// printOptions prints the order, the limits, the failure event and the subscription of the receivers that have any.
+func printOptions(out io.Writer, declarations []ops.Declaration) {
+	table := newTable(3, declaredHeading(declarations), "ON FAILURE", "FLOW")
 	var keys []string
 	for _, d := range declarations {
+		if d.Flow != nil || d.OnFailure != "" {
+			table.add(receiverCell(d.Receiver), cmp.Or(d.OnFailure, "-"), cmp.Or(d.Flow, &ops.Flow{}))
+		}
 		if d.Subscribe {
 			keys = append(keys, d.Receiver)
 		}
+	}
+	if len(table.rows) > 1 {
+		fmt.Fprintln(out)
+		table.omitUnused("-", "ON FAILURE")
+		table.print(out)
 	}
 	if len(keys) > 0 {
 		fmt.Fprintf(out, "\nsubscribers: %s\n", printable(strings.Join(keys, ", ")))
