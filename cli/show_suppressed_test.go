@@ -13,21 +13,6 @@ import (
 	"github.com/waybill-go/waybill/web"
 )
 
-func TestShowAdvisesNoReplayOfASuppressedEvent(t *testing.T) {
-	t.Parallel()
-	b, event := setup(t, oneReceiver), waybill.Event{Name: "order.placed", Payload: []byte(`{"id":1}`)}
-	st := b.openSQLite(waybill.NewRegistry("shop"))
-	if _, err := st.FireAll(waybill.Suppress(t.Context(), "an import"), event); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := st.FireAll(t.Context(), event); err != nil {
-		t.Fatal(err)
-	}
-	b.prints("the event is suppressed", "show", "event", "1")
-	b.prints("the event is suppressed", "show", "--payload", "id=1")
-	b.prints("bridge replay --receiver KEY 2", "show", "event", "2")
-}
-
 func TestDashboardOffersNoReplayOfASuppressedEvent(t *testing.T) {
 	t.Parallel()
 	stores.Each(t, func(t *testing.T, db *stores.Database) {

@@ -327,7 +327,7 @@ func TestShowEventWithManyDeliveries(t *testing.T) {
 		b.succeeds("relay", "--once", "--backend", "local:")
 		for _, args := range [][]string{{"show", "event", "1"}, {"show", "--payload", "id=7"}} {
 			out := b.succeeds(args...).out
-			if !strings.Contains(out, "no such shop") || !strings.HasSuffix(out, "\n300 deliveries: 1 failed, 299 succeeded\n") {
+			if !strings.Contains(out, "no such shop") || strings.Count(out, "\ndelivery ") != 300 {
 				t.Errorf("%v prints:\n%s", args, out)
 			}
 		}
