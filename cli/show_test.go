@@ -119,8 +119,7 @@ delivery 1 of event 1 (order.placed), recorded at 2026-12-17 11:47:54 UTC
 
 ATTEMPT  TIME (UTC)           TOOK   WORKER    OUTCOME  ANSWER
 1        2026-12-17 11:47:55  11 ms  worker-1  failed   sh exited with code 3 (answer mbnd); exit status 3: [hidden]
--        2026-12-17 11:47:56  -      -         retried  by USER: back
-1        2026-12-17 11:47:56  -      -         next     -
+retry by USER at 2026-12-17 11:47:56 UTC: back
 
 An answer can quote the payload, so add --show-payload to read it.
 `)
