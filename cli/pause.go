@@ -28,7 +28,9 @@ func (a *app) pauseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pause LANE | pause RECEIVER [--target KEY]",
 		Short: "Pause a lane, a receiver or one of its keys",
-		Long: `Pause a lane or a receiver. No new deliveries start, but those that are already running finish.
+		Long: `Pause a lane or a receiver. No new deliveries start, but those that are already running finish,
+unless you interrupt them with "bridge cancel --running".
+
 With --target, only that key of the receiver is paused. That takes effect within 2 seconds, and
 the key's deliveries keep their order.
 
@@ -49,7 +51,7 @@ the queue. --queue always selects the queue.`,
 				if err != nil {
 					return err
 				}
-				effect.Warnings = slices.Concat(effect.Warnings, subject.warnings, subject.stillRunning(cmd.Context(), st))
+				effect.Warnings = append(effect.Warnings, subject.warnings...)
 				return a.printEffect(cmd, effect)
 			})
 		},
@@ -144,28 +146,6 @@ func (s pauseSubject) pause(
 func (s pauseSubject) apply(ctx context.Context, st store.Store, asked command.Action, how ops.Action) (console.Result, error) {
 	asked.Lane, asked.Receiver, asked.Target = s.lane, s.receiver, s.target
 	return console.Apply(ctx, st, asked, how)
-}
-
-// stillRunning has a warning for each paused receiver with runs, because a pause does not end them.
-func (s pauseSubject) stillRunning(ctx context.Context, st store.Store) (warnings []string) {
-	slots, err := ops.Running(ctx, st)
-	if err != nil {
-		return []string{"runs that have already started will continue, but counting them failed: " + err.Error()}
-	}
-	runs := map[string]int{}
-	for _, run := range slots.Runs {
-		if !run.Lost && (s.target == "" || run.Target == s.target) {
-			runs[run.Receiver]++
-		}
-	}
-	for _, r := range slots.Receivers {
-		inLane := s.receiver == "" && r.Pause != nil && r.Pause.Lane == s.lane
-		if n := runs[r.Receiver]; n > 0 && (inLane || r.Receiver == s.receiver) {
-			warnings = append(warnings, fmt.Sprintf("%s of %s will continue; `bridge cancel --running` interrupts and cancels runs",
-				plural(n, "run", "runs"), stored.ShownName(r.Receiver)))
-		}
-	}
-	return warnings
 }
 
 func targetText(lane, receiver string) string {
