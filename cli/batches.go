@@ -28,7 +28,8 @@ ID, also show that batch's nested batches and the failures that you can still re
 
 MEMBERS counts events, and the columns after it count their deliveries. When they have all
 finished, Waybill fires the completion event, and these totals stop changing.
-"bridge fire --then" starts a batch.`,
+"bridge fire --then" starts a batch. The commands errors, list, retry and cancel select its
+deliveries with --batch.`,
 		Example: "  bridge batches\n  bridge batches --open\n  bridge batches 7 --json | jq '.[0].owed'",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -128,17 +129,17 @@ func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 	a.printPause(out, fmt.Sprintf("batch %d: %s", b.ID, b.Text), b.Fix)
 	if b.StillFailed > 0 {
 		fmt.Fprintf(out, "\n%s still failed\n", words.Count(b.StillFailed, "delivery is", "deliveries are"))
-		if b.RetryWarning != "" {
-			fmt.Fprintln(out, printable(b.RetryWarning))
-		}
-		fmt.Fprintln(out, "  errors: ", a.named(command.BatchErrors(b.ID)))
-		fmt.Fprintln(out, "  list:   ", a.named(command.List(store.Filter{Batch: b.ID, Status: waybill.Failed}).String()))
-		fmt.Fprintln(out, "  retry:  ", a.named(command.Retry(store.Filter{Batch: b.ID}).String()))
-		fmt.Fprintln(out, "  dismiss:", a.named(command.Dismiss(store.Filter{Batch: b.ID}).String()))
+	}
+	if b.RetryWarning != "" {
+		fmt.Fprintln(out, printable(b.RetryWarning))
+	}
+	for _, nested := range b.NestedFailures {
+		fmt.Fprintf(out, "nested batch %d still has %s\n", nested.Batch, words.Count(nested.Failed, "failed delivery", "failed deliveries"))
+	}
+	if b.StillFailed > 0 || len(b.NestedFailures) > 0 {
+		fmt.Fprintln(out, "to retry them:", a.named(command.Retry(store.Filter{Batch: b.ID}).String()))
 	} else if b.Failed > 0 && b.MembersUnknown {
 		fmt.Fprintln(out, "\nits members are no longer known, so look for its failures among all failed deliveries")
-	} else if b.Failed > 0 && len(b.NestedFailures) == 0 {
-		fmt.Fprintln(out, "\nno failed members are left to retry: they have been retried, dismissed or pruned")
 	}
 	if len(b.Nested) > 0 {
 		fmt.Fprintln(out, "\nnested batches:")
@@ -146,13 +147,6 @@ func (a *app) printBatch(out io.Writer, b *ops.BatchDetails, now time.Time) {
 	}
 	if b.MoreNested {
 		fmt.Fprintln(out, "there are more:", a.named(command.Batches), "--parent", b.ID, "--after", b.Nested[len(b.Nested)-1].ID)
-	}
-	if len(b.NestedFailures) > 0 {
-		fmt.Fprintln(out, "\nto retry the failures of all nested batches that weren't cancelled:", a.named(command.Retry(store.Filter{Batch: b.ID}).String()))
-	}
-	for _, nested := range b.NestedFailures {
-		fmt.Fprintf(out, "nested batch %d still has %s: %s\n", nested.Batch,
-			words.Count(nested.Failed, "failed delivery", "failed deliveries"), a.named(command.ShowBatch(nested.Batch)))
 	}
 }
 

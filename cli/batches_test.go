@@ -63,24 +63,6 @@ func TestWrongInputForBatches(t *testing.T) {
 	})
 }
 
-func TestBatchNamesAFailedDeliveryOfItsCompletionEvent(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setup(t, `receivers:
-- {key: import, event: row, exec: ['true']}
-- {key: mail, event: done, max_attempts: 1, exec: ['false']}
-`)
-		b.backend = "local:"
-		b.succeeds("fire", "row", "--payload", "{}", "--then", "done")
-		b.reports("failed: 1", "relay", "--all-lanes", "--once")
-		b.reports("event 2, but 1 delivery of that event has failed next: bridge retry --event 2", "batches", "1")
-		b.reports("retried: 1", "retry", "--event", "2")
-		if out := b.succeeds("batches", "1").out; strings.Contains(out, "next:") {
-			t.Errorf("it still advises a retry:\n%s", out)
-		}
-	})
-}
-
 func TestRepairTheFailuresOfOneBatch(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -106,7 +88,6 @@ func TestRepairTheFailuresOfOneBatch(t *testing.T) {
 		b.reports(`"batch": 2`, "list", "--batch", "2", "--json")
 		b.reports("part of batch 1", "show", strings.Fields(strings.Split(b.succeeds("list", "--batch", "1").out, "\n")[1])[0])
 		b.reports("retried: 1", "retry", "--batch", "1", "--handled")
-		b.reports("no failed members are left to retry: they have been retried, dismissed or pruned", "batches", "1")
 		b.reports("its deliveries have changed since the batch ended. It now has 1 unfinished, 0 succeeded, 0 failed", "batches", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "1")
 		b.reports("cancelled: 1", "cancel", "--batch", "2", "--status", "failed")

@@ -8,7 +8,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/batches"
-	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
@@ -74,9 +73,6 @@ func InspectBatch(ctx context.Context, st store.Store, id int64) (*BatchDetails,
 	if err := details.compareWithList(ctx, st); err != nil {
 		return nil, err
 	}
-	if err := details.noteFailedCompletion(ctx, st); err != nil {
-		return nil, err
-	}
 	if details.StillFailed > 0 {
 		details.RetryWarning, err = read.BatchRetryWarning(ctx, st, id)
 	}
@@ -103,22 +99,6 @@ func (b *BatchDetails) compareWithList(ctx context.Context, st store.Store) erro
 			words.Grouped(now.Owed), words.Grouped(now.Succeeded), words.Grouped(now.Failed), words.Grouped(now.Cancelled))
 	}
 	return err
-}
-
-// noteFailedCompletion names the last step of a repair, because a retry of the batch doesn't include its completion event.
-func (b *BatchDetails) noteFailedCompletion(ctx context.Context, st store.Store) error {
-	if b.FiredID == 0 {
-		return nil
-	}
-	failed, err := st.Matching(ctx, store.CountRequest{Filter: store.Filter{Events: []int64{b.FiredID}, Status: waybill.Failed}})
-	if failed == 0 {
-		return err
-	}
-	b.Text += ", but " + words.Count(failed, "delivery of that event has", "deliveries of that event have") + " failed"
-	if b.StillFailed == 0 && len(b.NestedFailures) == 0 { // until then, it would probably fail again
-		b.Fix = read.Advise(ctx, st, command.Retry(store.Filter{Events: []int64{b.FiredID}}).String())
-	}
-	return nil
 }
 
 // BatchErrors groups the deliveries of a batch that are still failed by receiver and cause, as [Errors] does, with the
