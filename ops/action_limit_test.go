@@ -79,7 +79,7 @@ func TestLimitsOfKeys(t *testing.T) {
 			{ops.LimitRequest{PerKey: true, LimitValues: ops.LimitValues{Concurrency: new(2)}}, "the limit for each key of crm is rate 5/s, concurrency 2"},
 			{ops.LimitRequest{Target: "acme", LimitValues: ops.LimitValues{Rate: new(0.0)}}, "the limit for key acme of crm is concurrency 2"},
 			{ops.LimitRequest{Target: "amce", LimitValues: ops.LimitValues{Concurrency: new(30)}}, "the limit for key amce of crm is rate 5/s, concurrency 30; " +
-				"the limit for all deliveries is lower: concurrency 20; no delivery of key amce is waiting or running now: check its spelling"},
+				"no delivery of key amce is waiting or running now: check its spelling"},
 			{ops.LimitRequest{Target: "amce", Reset: true}, "the limit for key amce of crm is rate 5/s, concurrency 2"},
 		} {
 			equal(b, "change", b.setLimit(step.request), step.want)
@@ -120,7 +120,7 @@ func TestLimitOfAnOutbox(t *testing.T) {
 	statusTest(t, func(b *testBundle) {
 		b.outbox()
 		request := ops.LimitRequest{Receiver: "waybill.rabbitmq", PerKey: true, LimitValues: ops.LimitValues{Concurrency: new(2)}}
-		contains(b.T, b.setLimit(request), "the limit for each key of waybill.rabbitmq is concurrency 2; the newest deliveries have no keys")
+		contains(b.T, b.setLimit(request), "the limit for each key of waybill.rabbitmq is concurrency 2; it only applies to deliveries that have a key")
 		request.PerKey = false
 		equal(b, "change", b.setLimit(request), "the limit for all messages of waybill.rabbitmq is concurrency 2")
 	})
