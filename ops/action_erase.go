@@ -9,9 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/waybill-go/waybill/internal/base/input"
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/erasure"
-	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
@@ -168,8 +166,8 @@ func inTheWay(ctx context.Context, st store.Store, survey erasure.Survey, matche
 			reasons = append(reasons, input.Errorf("%s%s", words.Count(len(ids), one, many), read.Advise(ctx, st, strings.Replace(remedy, "%s`", list+"`", 1))))
 		}
 	}
-	add(survey.Unfinished, "event is", "events are", " unfinished or waiting for a receiver"+namesOf(ctx, st, survey.Unfinished)+
-		": wait, or give up that work with `bridge cancel --event %s`", ",")
+	add(survey.Unfinished, "event is", "events are", " unfinished or waiting for a receiver, counting the failure events of your selection: "+
+		"wait, or give up that work with `bridge cancel --event %s`", ",")
 	add(survey.Failed, "event has", "events have", " a failed delivery, which you couldn't retry afterwards: "+
 		"retry it first, or dismiss it with `bridge cancel --status failed --event %s`", ",")
 	add(matches.Incoming, "incoming row hasn't", "incoming rows haven't", " been fired yet: wait, or run `bridge incoming delete %s`", " ")
@@ -177,17 +175,4 @@ func inTheWay(ctx context.Context, st store.Store, survey erasure.Survey, matche
 		add([]int64{id}, "open batch has", "", " a matching completion event: wait, or run `bridge batches cancel %s`", "")
 	}
 	return errors.Join(reasons...)
-}
-
-// namesOf describes events in an error, as in " (parcel.failed)". A failure event is selected without matching itself.
-func namesOf(ctx context.Context, st store.Store, ids []int64) string {
-	if len(ids) == 0 {
-		return ""
-	}
-	events, _ := st.Events(ctx, store.EventFilter{IDs: ids[:min(len(ids), 100)], NoPayload: true}) // the ids will do
-	var names []string
-	for _, event := range events {
-		names = append(names, strings.ReplaceAll(stored.ShownName(event.Name), "`", "'"))
-	}
-	return " (" + phrase.Brief(phrase.List(read.SortedSet(names))) + ")"
 }
