@@ -149,27 +149,12 @@ func TestHelp(t *testing.T) {
 	})
 }
 
-func TestVersionOfTheLibrary(t *testing.T) {
-	t.Parallel()
-	const commit = "v0.0.0-20261217142301-bd67d2dce6d2"
-	for info, want := range map[buildinfo.Info]string{
-		{Release: "0.5.0", Version: "v0.5.0+bd67d2dce6d2"}:       "",
-		{Release: "0.5.0", Version: "(devel)"}:                   "v0.5.0",
-		{Release: "0.5.0", Version: "v3.1.0", Waybill: "v0.5.0"}: "v0.5.0",
-		{Release: "0.5.0", Version: "v3.1.0", Waybill: commit}:   "v0.5.0 (module " + commit + ")",
-	} {
-		if got := libraryVersion(info); got != want {
-			t.Errorf("%+v is shown as %q, want %q", info, got, want)
-		}
-	}
-}
-
 func TestVersion(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setup(t, oneReceiver)
 		if got := b.succeeds("version").out; !strings.HasPrefix(got, "version ") ||
-			!strings.Contains(got, runtime.GOOS) || strings.Count(got, "v"+buildinfo.Release) != 1 {
+			!strings.Contains(got, runtime.GOOS) || !strings.Contains(got, "v"+buildinfo.Release) {
 			t.Errorf("bridge version prints %q", got)
 		}
 		var info buildinfo.Info

@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"cmp"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +17,7 @@ func versionCommand() *cobra.Command {
 
 Waybill's own binaries print a release from CHANGELOG.md, followed by the commit if Go recorded
 it. An application that embeds these commands prints its own version and commit, and Waybill's
-release on the line "waybill". In JSON, "release" is always Waybill's.`,
+version on the line "waybill". In JSON, "release" is always Waybill's.`,
 		Example:     "  bridge version\n  bridge version --json | jq -r .release",
 		Args:        cobra.NoArgs,
 		Annotations: map[string]string{globalsInHelp: noFlags},
@@ -26,7 +26,7 @@ release on the line "waybill". In JSON, "release" is always Waybill's.`,
 			return printAs(cmd, info, func(out io.Writer) {
 				lines := newTable(2)
 				for _, line := range [][2]string{
-					{"version", info.Version}, {"waybill", libraryVersion(info)}, {"commit", info.Commit},
+					{"version", info.Version}, {"waybill", cmp.Or(info.Waybill, "v"+info.Release)}, {"commit", info.Commit},
 					{"date", info.Date}, {"go", info.Go}, {"platform", info.Platform},
 				} {
 					if line[1] != "" {
@@ -37,18 +37,4 @@ release on the line "waybill". In JSON, "release" is always Waybill's.`,
 			})
 		},
 	})
-}
-
-// libraryVersion describes the Waybill in an application. It is empty if the program's version says the same.
-func libraryVersion(info buildinfo.Info) string {
-	release := "v" + info.Release
-	switch {
-	case info.Waybill == release:
-		return release
-	case info.Waybill != "":
-		return release + " (module " + info.Waybill + ")"
-	case strings.HasPrefix(info.Version, release):
-		return ""
-	}
-	return release
 }
