@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/ops"
@@ -37,12 +36,6 @@ func (a *app) showScheduleKey(cmd *cobra.Command, st store.Store, key string) er
 			return
 		}
 		printKeyTimes(out, found, "SCHEDULE", func(k ops.ScheduleKey) string { return k.Schedule })
-		for _, k := range found {
-			if k.LastCorrelationID != "" {
-				list := a.named("bridge list --correlation-id " + k.LastCorrelationID + command.SinceFlag(k.Last))
-				fmt.Fprintf(cmd.ErrOrStderr(), "\nTo see the last run of %s: %s\n", printable(k.Schedule), list)
-			}
-		}
 	})
 }
 

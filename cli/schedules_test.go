@@ -2,9 +2,11 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,8 +112,12 @@ func TestKeysOfASchedule(t *testing.T) {
 				t.Errorf("%q:\n%s\nwant %s", args, got, pattern)
 			}
 		}
-		_, advised, _ := strings.Cut(b.run("schedules", "--key", "acme").err, "To see the last run of scan: bridge ")
-		b.prints("scan.run", strings.Fields(advised)...)
+		var keys []ops.ScheduleKey
+		if err := json.Unmarshal([]byte(b.succeeds("schedules", "--key", "acme", "--json").out), &keys); err != nil {
+			t.Fatal(err)
+		}
+		last := keys[slices.IndexFunc(keys, func(k ops.ScheduleKey) bool { return k.Schedule == "scan" })]
+		b.prints("scan.run", "list", "--correlation-id", last.LastCorrelationID)
 	})
 }
 
