@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -42,24 +41,14 @@ will subscribe again the next time it starts.`,
 }
 
 func unsubscribe(cmd *cobra.Command, st store.Store, receiver string, c *action) error {
-	all, err := ops.Subscriptions(cmd.Context(), st)
-	if err != nil {
-		return err
-	}
 	c.question = func(events string) string { return events + " events will not be delivered to " + printable(receiver) }
 	c.change = func(ctx context.Context, _ int, action ops.Action) (int, error) {
 		dropped, err := ops.Unsubscribe(ctx, st, receiver, action)
 		return int(dropped), err
 	}
-	if _, err := c.run(cmd); err != nil {
+	if _, err := c.run(cmd); err != nil || c.DryRun {
 		return err
 	}
-	out := cmd.OutOrStdout()
-	if !c.DryRun {
-		fmt.Fprintf(out, "events are no longer kept for %s\n", printable(receiver))
-	}
-	if slices.ContainsFunc(all, func(s ops.Subscription) bool { return s.Receiver == receiver && s.Served }) {
-		fmt.Fprintln(out, "a running relay still declares it with Subscribe, and will subscribe again when it restarts")
-	}
+	fmt.Fprintf(cmd.OutOrStdout(), "events are no longer kept for %s, unless a relay that declares it with Subscribe starts again\n", printable(receiver))
 	return nil
 }
