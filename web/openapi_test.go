@@ -178,7 +178,7 @@ type schemas struct {
 
 // schemaName returns the name of a type's schema. Generated clients use these names, so they stay when a type is renamed.
 var schemaName = strings.NewReplacer(
-	"planner.", "advice.", "console.", "ops.", "web.helpButton", "web.Button",
+	"planner.", "advice.", "console.", "ops.",
 	"web.overviewPage", "web.Overview", "web.deliveriesPage", "web.Deliveries", "web.lanePage", "web.Lane",
 	"web.deliveryData", "web.Delivery", "web.errorsData", "web.Errors", "web.planData", "web.Plan",
 	"web.changeData", "web.Change",

@@ -189,9 +189,6 @@ func (d *dashboard) readOverview(ctx context.Context, st store.Store) (*overview
 	return o, nil
 }
 
-// helpButton leads to a page that helps.
-type helpButton struct{ Text, Path string }
-
 // Buttons returns those of a problem.
 func (o *overviewData) Buttons(problem ops.Problem) []command.Button {
 	return console.Of(o.whole).Buttons(problem)
