@@ -492,9 +492,6 @@ components:
                   type: boolean
               due:
                   type: integer
-              hint:
-                  description: what a connection pooler costs the lane, and what to set
-                  type: string
               lane:
                   type: string
               limits:
@@ -519,16 +516,6 @@ components:
                   type: number
               runs:
                   type: integer
-      advice.Period:
-          type: object
-          required: [from, to]
-          properties:
-              from:
-                  type: string
-                  format: date-time
-              to:
-                  type: string
-                  format: date-time
       advice.Receiver:
           type: object
           required: [longest_run_seconds, receiver, runs]
@@ -565,11 +552,6 @@ components:
                   type: number
               long_wait_seconds:
                   type: number
-              periods:
-                  description: missing if a file has no dates
-                  type: array
-                  items:
-                      $ref: '#/components/schemas/advice.Period'
               retries:
                   description: including the runs after a deferral
                   type: integer
@@ -588,9 +570,6 @@ components:
               today:
                   $ref: '#/components/schemas/advice.Today'
                   description: missing for a file
-              typical_day_slots:
-                  description: the median of the days, if there are several
-                  type: integer
               useful_slots:
                   description: in that case, the slots that add no more than the goal
                   type: integer
@@ -603,9 +582,6 @@ components:
               workers_needed:
                   description: of today's size; missing if no number meets the goal
                   type: integer
-              worst_at:
-                  type: string
-                  format: date-time
               worst_wait_seconds:
                   type: number
       advice.Report:
@@ -1745,9 +1721,6 @@ components:
               error:
                   description: why one of them fails to
                   type: string
-              event:
-                  description: Event is the name of the event that it has fired last, or TaskType the type of its Asynq task. Only a running relay knows them.
-                  type: string
               keys:
                   $ref: '#/components/schemas/ops.ScheduleKeys'
                   description: Keys is set for a schedule from waybill.EveryKey. That doesn't have a Spec, and Next is the first of all keys. Last is the latest among its first 10,000 keys, and a status leaves it out.
@@ -1779,8 +1752,6 @@ components:
                   type: string
               state:
                   description: State is active, paused, failing or undeclared. Failing means the problem schedule_failing.
-                  type: string
-              task_type:
                   type: string
       ops.ScheduleKey:
           type: object
@@ -2085,19 +2056,6 @@ components:
                   type: number
               stale_messages:
                   description: StaleMessages is the approximate number of stale messages. If Converges is false, it counts those until the calculation stopped.
-                  type: integer
-      sizing.Sample:
-          type: object
-          required: [at_seconds, queued, settled_rows, stale_messages]
-          properties:
-              at_seconds:
-                  type: number
-              queued:
-                  type: integer
-              settled_rows:
-                  type: integer
-              stale_messages:
-                  description: so far
                   type: integer
       store.Attempt:
           type: object
@@ -2440,15 +2398,6 @@ components:
                   type: object
                   additionalProperties:
                       type: string
-              schedule_events:
-                  description: ScheduleEvents has the name of the event that each of Schedules has fired last, and ScheduleTasks the type of its Asynq task.
-                  type: object
-                  additionalProperties:
-                      type: string
-              schedule_tasks:
-                  type: object
-                  additionalProperties:
-                      type: string
               schedules:
                   description: Schedules has the spec of each schedule that the relay declares, and ScheduleErrors why some fail.
                   type: object
@@ -2490,9 +2439,6 @@ components:
                   type: array
                   items:
                       type: string
-              unwoken:
-                  description: Unwoken reports that new deliveries wait for the default poll, because a pooler drops their notifications and the relay's own process hasn't fired any. A worker sets it if a pooler drops the notifications of its queue.
-                  type: boolean
               waiting:
                   description: how many do
                   type: integer
@@ -2520,18 +2466,6 @@ components:
               receiver:
                   type: string
               task_type:
-                  type: string
-      web.Burst:
-          type: object
-          required: [end, samples, text]
-          properties:
-              end:
-                  type: string
-              samples:
-                  type: array
-                  items:
-                      $ref: '#/components/schemas/sizing.Sample'
-              text:
                   type: string
       web.Change:
           type: object
@@ -2764,9 +2698,6 @@ components:
                   type: boolean
               due:
                   type: integer
-              hint:
-                  description: what a connection pooler costs the lane, and what to set
-                  type: string
               lane:
                   type: string
               limits:
@@ -2821,7 +2752,7 @@ components:
               failed:
                   type: integer
               hints:
-                  description: Hints suggest changes to your configuration, such as a separate lane. They don't affect OK.
+                  description: Hints point out settings that may not do what you intend. They don't affect OK.
                   type: array
                   items:
                       type: string
@@ -2906,7 +2837,7 @@ components:
                       type: string
       web.Plan:
           type: object
-          required: [advice, backlog, burst, command, run_seconds, workers]
+          required: [advice, backlog, run_seconds, workers]
           properties:
               advice:
                   anyOf:
@@ -2914,13 +2845,6 @@ components:
                       - type: "null"
               backlog:
                   type: integer
-              burst:
-                  anyOf:
-                      - $ref: '#/components/schemas/web.Burst'
-                      - type: "null"
-              command:
-                  description: that gives the same advice
-                  type: string
               run_seconds:
                   type: number
               workers:
