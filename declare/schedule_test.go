@@ -110,7 +110,7 @@ r.yaml:13: schedule " b": event: this field is missing: name the event that the 
 r.yaml:15: schedule " b": payload: 0x1F is not a JSON number: write it as one, or put it into quotes
 r.yaml:16: schedule " b": payload.size: line 15 has the same field: remove one
 r.yaml:17: schedule 5: this has no fields: write each as name: value
-r.yaml:18: schedule "c": cron: name the time zone, as in CRON_TZ=Europe/Berlin, because machines can have different ones
+r.yaml:18: schedule "c": cron: name the time zone, as in CRON_TZ=Europe/Berlin
 r.yaml:20: schedule "good": the name is used twice: every schedule needs its own
 r.yaml:21: schedule "d": event: the event name " x" begins or ends with white space
 r.yaml:22: schedule "e": event: version 3000000000 is not between 1 and 2147483647
