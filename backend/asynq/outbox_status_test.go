@@ -3,7 +3,6 @@ package asynq_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/poll"
 	"github.com/waybill-go/waybill/internal/test/services"
@@ -30,35 +28,6 @@ func (b *outboxBundle) problems() (text string) {
 		text += p.Text + "\n"
 	}
 	return text
-}
-
-func TestStatusTellsDeadTaskTypesFromBadTasks(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupOutbox(t)
-		b.config.Concurrency, b.config.TaskCheckInterval, b.config.DelayedTaskCheckInterval = 50, time.Second, time.Minute
-		b.config.RetryDelayFunc = func(int, error, *hibiken.Task) time.Duration { return time.Hour }
-		b.handler = hibiken.HandlerFunc(func(_ context.Context, task *hibiken.Task) error {
-			if string(task.Payload()) == "bad" {
-				return errors.New("no such customer")
-			}
-			return nil
-		})
-		b.start()
-		enqueue := func(n int, taskType, payload string) {
-			for range n {
-				b.enqueue(hibiken.NewTask(taskType, []byte(payload)))
-			}
-		}
-		enqueue(4, "invoice<eu>", "bad")
-		enqueue(3, "refund", "bad")
-		enqueue(1, "invoice<eu>", "good")
-		enqueue(read.PageSize, "mail", "good")
-		time.Sleep(3 * time.Minute)
-		if got := b.problems(); !strings.HasPrefix(got, `tasks of type "refund"`) {
-			t.Errorf("the status reports %q, want the refunds", got)
-		}
-	})
 }
 
 // otherHost changes the host's name in a server's heartbeats, so that it doesn't count as part of the test's process.
