@@ -22,7 +22,7 @@ func (a *app) ownCommand(own Command) *cobra.Command {
 	cmd := &cobra.Command{Use: own.Name, Short: own.Help, RunE: func(cmd *cobra.Command, args []string) error {
 		return a.withStore(cmd, func(st store.Store) error { return own.Run(cmd.Context(), st, args) })
 	}}
-	cmd.Annotations = map[string]string{ofApplication: "true", globalsInHelp: writerFlags}
+	cmd.Annotations = map[string]string{ofApplication: "true"}
 	if own.Flags != nil {
 		cmd.Flags().AddGoFlagSet(own.Flags)
 	}
@@ -42,12 +42,11 @@ func (a *app) makeWayFor(own []*cobra.Command) {
 		return slices.ContainsFunc(own, func(cmd *cobra.Command) bool { return cmd.Name() == name })
 	}
 	parent := &cobra.Command{
-		Use:         "waybill",
-		Short:       "Run a built-in command whose name this application also uses",
-		GroupID:     otherCommands,
-		Annotations: map[string]string{globalsInHelp: noFlags},
-		Args:        cobra.NoArgs,
-		RunE:        func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		Use:     "waybill",
+		Short:   "Run a built-in command whose name this application also uses",
+		GroupID: otherCommands,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	for isTaken(parent.Use) {
 		parent.Use += "-builtin"

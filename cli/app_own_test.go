@@ -85,7 +85,8 @@ func TestOwnFlagWinsOverEachGlobalOne(t *testing.T) {
 			if got := b.run("run", "--"+name, "ours"); *runs != 1 || *value != "ours" || got.err != "" {
 				t.Errorf("--%s: %d runs with the value %q: %+v", name, *runs, *value, got)
 			}
-			if help := b.succeeds("run", "--help").out; strings.Count(help, " --"+name+" ") != 1 || !strings.Contains(help, "our own flag") {
+			listed := regexp.MustCompile(`(?m)^(  -\w, |      )--` + name + ` `)
+			if help := b.succeeds("run", "--help").out; len(listed.FindAllString(help, -1)) != 1 || !strings.Contains(help, "our own flag") {
 				t.Errorf("the help describes another --%s:\n%s", name, help)
 			}
 		}

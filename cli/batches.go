@@ -173,8 +173,7 @@ completion event will never fire, and you can't undo this. Running deliveries fi
 current attempt, unless you add --running.
 
 If you still want the completion event, use "bridge cancel --batch ID" instead.`,
-		Example:     "  bridge batches cancel 7 --reason 'the import had the wrong file'",
-		Annotations: map[string]string{globalsInHelp: writerFlags},
+		Example: "  bridge batches cancel 7 --reason 'the import had the wrong file'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return usagef("name one batch by its id, as `bridge batches` lists it")

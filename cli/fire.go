@@ -53,8 +53,7 @@ that completion event, whose payload says how many succeeded, failed or were can
   bridge fire --file events.jsonl
   zcat events.jsonl.gz | bridge fire --file -
   bridge fire --file photos.jsonl --then album.uploaded --batch-receiver photo.resize`,
-		Args:        cobra.ArbitraryArgs,
-		Annotations: map[string]string{globalsInHelp: writerFlags},
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if f.event.Headers, err = a.mergeHeaders(f.headers); err != nil {
 				return err

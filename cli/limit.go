@@ -40,8 +40,7 @@ new rate keeps a smaller burst.`,
   bridge limit crm.sync --target acme --concurrency 8
   bridge limit crm.sync --concurrency none
   bridge limit crm.sync --reset`,
-		Args:        cobra.MaximumNArgs(1),
-		Annotations: map[string]string{globalsInHelp: writerFlags},
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := receiverArgument(args, &request.Receiver); err != nil {
 				return err

@@ -34,8 +34,7 @@ kind of database.`,
   bridge migrate --print >waybill.sql
   bridge migrate --print --store mysql: >waybill.sql
   bridge migrate --print --from 11 >upgrade.sql`,
-		Args:        cobra.NoArgs,
-		Annotations: map[string]string{globalsInHelp: storeFlags + queueFlags + logFlags},
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case printOnly && status:

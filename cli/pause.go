@@ -43,8 +43,7 @@ the queue. --queue always selects the queue.`,
 		Example: `  bridge pause mail --for 10m --reason 'provider is in maintenance'
   bridge pause --receiver crm.sync --reason 'wrong token, see ticket 4711'
   bridge pause crm.sync --target acme --reason 'acme is moving to a new CRM'`,
-		Args:        cobra.MaximumNArgs(1),
-		Annotations: map[string]string{globalsInHelp: writerFlags},
+		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withSubject(cmd, args, &subject, func(st store.Store) error {
 				effect, err := subject.pause(cmd.Context(), st, length, action)

@@ -33,7 +33,7 @@ if it only runs the latest event. Then run this command from the program that de
 		Example: `  bridge replay --receiver audit.log --since 7d
   bridge replay --receiver audit.log --event-name order.placed --dry-run
   bridge replay --reopen 41 42`,
-		Annotations: map[string]string{globalsInHelp: writerFlags, notForTasks: "true"},
+		Annotations: map[string]string{notForTasks: "true"},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if kind, ids := cutKind(args); kind == ofEvent {
 				args = ids

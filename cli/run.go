@@ -28,7 +28,7 @@ With "--backend local:", you don't need a task queue at all.`,
   bridge run --lane mail --slots 50
   bridge run --store sqlite:waybill.db --backend local: --receivers receivers.yaml`,
 		Args:        cobra.NoArgs,
-		Annotations: map[string]string{service: "true", globalsInHelp: serviceFlags},
+		Annotations: map[string]string{service: "true"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := p.check(); err != nil {
 				return err

@@ -11,22 +11,16 @@ import (
 	"github.com/waybill-go/waybill/internal/planner/files"
 )
 
-// formatFlags describe the file of --arrivals-from.
-var formatFlags = []string{
-	"time-column", "time-unit", "date-order", "run-column", "run-unit", "decimal",
-	"count-column", "count-unit", "interval",
-}
-
 func addFormatFlags(flags *pflag.FlagSet, f *files.Format) {
-	flags.StringVar(&f.TimeColumn, "time-column", "", "`column` with the arrival times")
-	flags.StringVar(&f.TimeUnit, "time-unit", "", "`unit` of numeric times")
-	flags.StringVar(&f.DateOrder, "date-order", "", "dmy or mdy")
-	flags.StringVar(&f.RunColumn, "run-column", "", "`column` with the run times, or two as START,END")
-	flags.StringVar(&f.RunUnit, "run-unit", "", "`unit` of the run times")
-	flags.StringVar(&f.Decimal, "decimal", "", "point or comma")
-	flags.StringVar(&f.CountColumn, "count-column", "", "`columns` with numbers of jobs, to be added up")
-	flags.StringVar(&f.CountUnit, "count-unit", "", "`unit` of those numbers: row, s, min, total or none")
-	flags.StringVar(&f.Interval, "interval", "", "`time` that each row covers, or 0 if its time is exact")
+	flags.StringVar(&f.TimeColumn, "time-column", "", "`column` of --arrivals-from with the arrival times")
+	flags.StringVar(&f.TimeUnit, "time-unit", "", "`unit` of numeric times in --arrivals-from")
+	flags.StringVar(&f.DateOrder, "date-order", "", "order of the dates in --arrivals-from: dmy or mdy")
+	flags.StringVar(&f.RunColumn, "run-column", "", "`column` of --arrivals-from with the run times, or two as START,END")
+	flags.StringVar(&f.RunUnit, "run-unit", "", "`unit` of the run times in --arrivals-from")
+	flags.StringVar(&f.Decimal, "decimal", "", "decimal separator in --arrivals-from: point or comma")
+	flags.StringVar(&f.CountColumn, "count-column", "", "`columns` of --arrivals-from with numbers of jobs, to be added up")
+	flags.StringVar(&f.CountUnit, "count-unit", "", "`unit` of the numbers in --count-column: row, s, min, total or none")
+	flags.StringVar(&f.Interval, "interval", "", "`time` that each row of --arrivals-from covers, or 0 if its time is exact")
 }
 
 // firstGiven returns the first of the flags that is on the command line, or "".

@@ -18,9 +18,8 @@ func versionCommand() *cobra.Command {
 Waybill's own binaries print a release from CHANGELOG.md, followed by the commit if Go recorded
 it. An application that embeds these commands prints its own version and commit, and Waybill's
 version on the line "waybill". In JSON, "release" is always Waybill's.`,
-		Example:     "  bridge version\n  bridge version --json | jq -r .release",
-		Args:        cobra.NoArgs,
-		Annotations: map[string]string{globalsInHelp: noFlags},
+		Example: "  bridge version\n  bridge version --json | jq -r .release",
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			info := buildinfo.Read()
 			return printAs(cmd, info, func(out io.Writer) {

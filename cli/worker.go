@@ -27,7 +27,7 @@ again.`,
   bridge worker --slots 50 --drain 60s
   bridge worker --lane mail --admin 127.0.0.1:9090`,
 		Args:        cobra.NoArgs,
-		Annotations: map[string]string{service: "true", globalsInHelp: serviceFlags},
+		Annotations: map[string]string{service: "true"},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := p.check(); err != nil {
 				return err
