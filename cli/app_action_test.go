@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 )
 
@@ -35,8 +34,7 @@ $ bridge retry --receiver crm --limit 2 --reason fixed
 retried: 2
 $ bridge retry --receiver crm --status pending
 retried: 0
-pending: 2, for example delivery 3: Not delivered to crm yet: no relay is running for the lane default
-next: bridge relay --lane default
+` + retrySkips + `
 `)
 		b.succeeds("relay", "--once")
 		b.session(`$ bridge retry 1 3 5 --rate 1000/s
@@ -45,7 +43,7 @@ $ bridge retry --now --receiver crm
 retried: 2
 $ bridge retry --error exited --since 1h
 retried: 0
-` + console.BeyondError + `
+` + retrySkips + `
 `)
 		b.succeeds("relay", "--once")
 		b.session(`$ bridge retry --event 1 --error exited
@@ -94,6 +92,7 @@ $ bridge cancel --status failed --receiver crm
 cancelled: 3
 $ bridge retry --receiver crm
 retried: 0
+` + retrySkips + `
 $ bridge retry --status cancelled --all
 retried: 10
 `)
@@ -206,8 +205,7 @@ func TestRetryAndWait(t *testing.T) {
 	})
 }
 
-// A retry that changes nothing says what the deliveries wait for, and so does the end of a
-// pause.
+// A retry says that its deliveries wait for a pause, and the end of a pause says what they still wait for.
 func TestRetryOfPausedDeliveries(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -217,9 +215,7 @@ func TestRetryOfPausedDeliveries(t *testing.T) {
 		b.succeeds("relay", "--once")
 		b.session(`$ bridge retry --receiver crm
 retried: 0
-pending: 2, for example delivery 2: Not delivered to crm yet: no relay is running for the lane default
-next: bridge relay --lane default
-add --now to retry them without waiting for their next attempt
+` + retrySkips + `
 $ bridge pause --receiver crm --reason hangs
 receiver crm is paused until it is resumed (by USER at 11:47:55 UTC): hangs
 $ bridge retry --now --receiver crm

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/waybill-go/waybill/internal/test/bubble"
@@ -36,19 +35,6 @@ reopened: 2
 			b.succeeds(step.args...)
 			if got := b.succeeds("relay", "--once").out; got != step.want {
 				t.Errorf("after %s the relay printed %q, want %q", step.args, got, step.want)
-			}
-		}
-	})
-}
-
-func TestOnlyRetriesThatEarlyChangesSuggestIt(t *testing.T) {
-	t.Parallel()
-	bubble.Test(t, func(t *testing.T) {
-		b := setupFailed(t, 1)
-		for args, want := range map[string]bool{"2": true, "2 --now": true, "--receiver mail": true, "1": false, "--status cancelled --all": false} {
-			got := b.succeeds(strings.Fields("retry --dry-run " + args)...).out
-			if strings.Contains(got, "add --early") != want {
-				t.Errorf("retry %s prints %q, want --early in it: %t", args, got, want)
 			}
 		}
 	})

@@ -83,7 +83,7 @@ func TestLimitsAreRefusedOnlyIfNegative(t *testing.T) {
 					t.Errorf("%s with the limit %d: %T %v", name, limit, err, err)
 				}
 			}
-			for _, function := range []any{ops.FindOwed, ops.Oldest, console.CountByStatus} { // they ignore it
+			for _, function := range []any{ops.Oldest, console.CountByStatus} { // they ignore it
 				if err := errorOf(t, st, function, filter); err != nil {
 					t.Errorf("%T with the limit %d: %v", function, limit, err)
 				}
@@ -151,7 +151,7 @@ func TestOddTextIsNoFailureOfTheStore(t *testing.T) {
 			}
 			for _, filter := range []store.Filter{{Receiver: text}, {Target: text}, {Event: text}, {Error: text}, {TaskType: text}} {
 				calls = append(calls, []any{ops.Retry, filter, action}, []any{ops.Cancel, filter, action},
-					[]any{ops.List, filter}, []any{ops.FindOwed, filter}, []any{ops.Oldest, filter}, []any{console.CountByStatus, filter})
+					[]any{ops.List, filter}, []any{ops.Oldest, filter}, []any{console.CountByStatus, filter})
 			}
 			for _, call := range calls {
 				err := errorOf(t, st, call[0], call[1:]...)

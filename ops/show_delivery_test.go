@@ -443,25 +443,6 @@ func TestDoneByOperators(t *testing.T) {
 	})
 }
 
-func TestFindOwed(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := setupActions(t)
-		b.heartbeats("crm")
-		b.fire(3)
-		b.claim()
-		b.pause(store.PauseRequest{Lane: "crm-lane", Receiver: "crm", By: "ann@host", Reason: "hangs"})
-		owed, err := ops.FindOwed(t.Context(), b, store.Filter{Receiver: "crm"})
-		if err != nil || len(owed) != 2 {
-			t.Fatalf("owed = %+v, %v", owed, err)
-		}
-		equal(t, "pending ones", []any{owed[0].Status, owed[0].Rows, owed[0].Text, owed[0].Fix}, []any{
-			waybill.Pending, 2, "Not delivered to crm yet: the receiver is paused by ann@host: hangs", "bridge --namespace waybill resume --receiver crm",
-		})
-		equal(t, "queued ones", []any{owed[1].Status, owed[1].Rows}, []any{waybill.Queued, 1})
-	})
-}
-
 // unsearched fails the test if its deliveries are searched.
 type unsearched struct{ *testBundle }
 
