@@ -137,11 +137,11 @@ func curve(hour []console.Minute) (all []struct{ Name, Path string }) {
 		succeeded.add(float64(minute.Done))
 		arrived.add(float64(minute.In))
 	}
-	top := max(1, ceiling(succeeded, arrived))
+	top := max(1, highest(succeeded, arrived))
 	for _, s := range []series{succeeded, arrived} {
 		path := ""
 		for i, point := range s.Points {
-			at := fmt.Sprintf("%.2f,%.1f", 100*point.X/float64(len(s.Points)-1), 100-100*min(1, point.Y/top))
+			at := fmt.Sprintf("%.2f,%.1f", 100*point.X/float64(len(s.Points)-1), 100-100*point.Y/top)
 			if hour[i].Unknown {
 				continue
 			} else if i == 0 || hour[i-1].Unknown {

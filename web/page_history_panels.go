@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"html/template"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -58,10 +57,9 @@ func newTimeline(shown chartRange, starts []time.Time) *timeline {
 	return t
 }
 
-// addPanel adds series whose axis counts in a unit. If the axis cuts off a peak, a mark has its value.
+// addPanel adds series whose axis counts in a unit.
 func (t *timeline) addPanel(p plot.Panel, unit float64, all ...series) {
-	p.Max = plot.Limit(max(4, ceiling(all...)/unit), 4)
-	peak, mark := p.Max*unit, []plot.Mark(nil)
+	p.Max = plot.Limit(max(4, highest(all...)/unit), 4)
 	var legend []string
 	for _, s := range all {
 		t.labels = append(t.labels, s.Name)
@@ -70,16 +68,13 @@ func (t *timeline) addPanel(p plot.Panel, unit float64, all ...series) {
 			if !math.IsNaN(point.Y) {
 				text = s.text(point.Y)
 			}
-			if point.Y > peak {
-				peak, mark = point.Y, []plot.Mark{{X: point.X, Color: s.Color, Label: s.Name + ": " + text}}
-			}
 			t.values[i], s.Points[i].Y = append(t.values[i], text), point.Y/unit
 		}
 		s.Name = strings.TrimSpace(s.Name + " " + s.total)
 		p.Lines, legend = append(p.Lines, s.Line), append(legend, s.Name)
 	}
 	t.Title += p.Label + ": " + strings.Join(legend, ", ") + ". " // for screen readers
-	t.Panels, t.Marks = append(t.Panels, p), append(t.Marks, mark...)
+	t.Panels = append(t.Panels, p)
 }
 
 func (t *timeline) drawing() drawing {
@@ -87,24 +82,14 @@ func (t *timeline) drawing() drawing {
 	return drawing{SVG: inWidths(t.Chart, 1140, 660, 342), Labels: t.labels, Values: string(values)}
 }
 
-// ceiling returns the value up to which an axis should go. One import can be fifty times the usual traffic, and would
-// flatten everything else. So if the highest 5% of the periods tower above the others, the axis leaves them out.
-func ceiling(all ...series) float64 {
-	busy := make([]float64, len(all[0].Points))
+// highest returns the largest known value of the series, or 0.
+func highest(all ...series) (most float64) {
 	for _, s := range all {
-		for i, point := range s.Points {
-			if point.Y > busy[i] { // unlike max, this skips NaN
-				busy[i] = point.Y
+		for _, point := range s.Points {
+			if point.Y > most { // unlike max, this skips NaN
+				most = point.Y
 			}
 		}
-	}
-	if busy = slices.DeleteFunc(busy, func(value float64) bool { return value == 0 }); len(busy) == 0 {
-		return 0
-	}
-	slices.Sort(busy)
-	most, usual := busy[len(busy)-1], busy[len(busy)-1-len(busy)/20]
-	if most > 3*usual {
-		return 1.2 * usual
 	}
 	return most
 }

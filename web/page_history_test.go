@@ -14,7 +14,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/clock"
-	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
@@ -125,21 +124,6 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	row := curve([]console.Minute{{Done: 4}, {Unknown: true}, {Done: 4}, {Done: 1}})
 	if got, want := row[0].Path, "M0.00,0.0L0.00,0.0M100.00,0.0L100.00,0.0"; got != want {
 		t.Errorf("the line in the row of a receiver is %s, want %s", got, want)
-	}
-}
-
-func TestASpikeDoesNotFlattenTheChart(t *testing.T) {
-	t.Parallel()
-	c := chart{History: &console.History{Periods: make([]console.Period, 60)}}
-	for i := range c.History.Periods {
-		c.History.Periods[i] = console.Period{Traffic: console.Traffic{Arrived: 100, Succeeded: 100}, Minutes: 1, Counted: 1}
-	}
-	for arrived, want := range map[int64]string{250: "top 300, peaks []", 5000: "top 150, peaks [{59 Arrived: 5,000/min " + plot.Blue + "}]"} {
-		c.History.Periods[59].Arrived = arrived
-		drawn := c.timeline(chartRanges[0])
-		if got := fmt.Sprintf("top %v, peaks %v", drawn.Panels[0].Max, drawn.Marks); got != want {
-			t.Errorf("with %d arrivals, the chart has %s, want %s", arrived, got, want)
-		}
 	}
 }
 

@@ -54,7 +54,7 @@ func (t *timeline) addTimes(what string, spreads []console.Spread, total console
 	}
 	median := of(plot.Line{Name: "Median " + what, Color: plot.Blue}, func(s console.Spread) float64 { return s.Median })
 	p99 := of(plot.Line{Name: "p99 " + what, Color: plot.Amber, Dashes: plot.Dashed}, func(s console.Spread) float64 { return s.P99 })
-	name, length := unitFor(ceiling(median, p99))
+	name, length := unitFor(highest(median, p99))
 	t.addPanel(plot.Panel{Label: title(what) + ", in " + name, Height: 114}, length.Seconds(), median, p99)
 }
 
