@@ -105,12 +105,6 @@ func (a action) Options() []parameter {
 	return slices.DeleteFunc(slices.Clone(a.accepts), func(p parameter) bool { return p.Label == "" })
 }
 
-// hasInput reports whether the action's page has a field for a parameter.
-func (a action) hasInput(name string) bool {
-	return name == "reason" || (name == "for" && a.Accepts(name)) ||
-		slices.ContainsFunc(a.Options(), func(p parameter) bool { return p.Name == name })
-}
-
 // Accepts reports whether the action has a parameter.
 func (a action) Accepts(name string) bool {
 	return slices.ContainsFunc(a.accepts, func(p parameter) bool { return p.Name == name })
@@ -126,7 +120,7 @@ func (r *request) change() (any, error) {
 	}
 	switch {
 	case !dryRun && a.Reason == "":
-		return nil, badValue{"reason", refuse("give a reason, so that other operators know why you did this"), nil}
+		return nil, badValue{refuse("give a reason, so that other operators know why you did this")}
 	case !dryRun: // a change goes on when the client has gone
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), changeTimeout)

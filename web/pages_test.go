@@ -155,7 +155,7 @@ func TestHostileTexts(t *testing.T) {
 			if policy := got.header.Get("Content-Security-Policy"); !strings.HasPrefix(policy, "default-src 'none'; ") || strings.Contains(policy, "unsafe") {
 				t.Errorf("%s: a script in the page could run: the policy is %q", page, policy)
 			}
-			if isField := strings.Contains(got.body, "aria-invalid"); !isField && !strings.Contains(got.text(), "onerror=alert(1)") {
+			if !strings.Contains(got.text(), "onerror=alert(1)") {
 				t.Errorf("%s does not show the text:\n%s", page, got.text())
 			}
 		}

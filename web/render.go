@@ -2,7 +2,6 @@ package web
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"embed"
 	"encoding/json"
@@ -121,7 +120,6 @@ type page struct {
 	Action  *action // on the page that confirms one
 	Data    any
 	Error   template.HTML
-	Field   string // the input of the Action that the Error is about
 	Status  int
 	Refresh bool // the page changes by itself
 
@@ -215,9 +213,10 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		p.Refresh = status >= 500 && r.Method == http.MethodGet
 	}
 	if status == http.StatusBadRequest && p.Action != nil { // the user corrects the form
-		name, p.Data = r.view.name, &changeData{Action: p.Action.name, Fields: r.Form, Set: r.FormValue("set"), Token: r.FormValue("token")}
-		if bad, ok := errors.AsType[badValue](err); ok && p.Action.hasInput(bad.field) {
-			p.Field, p.Error = bad.field, errorText(cmp.Or(bad.besideField, bad.error).Error(), r.typed())
+		_, isCorrectable := errors.AsType[badValue](err)
+		name, p.Data = r.view.name, &changeData{
+			Action: p.Action.name, Fields: r.Form, Set: r.FormValue("set"), Token: r.FormValue("token"),
+			Possible: isCorrectable && r.Method == http.MethodPost, // the user can confirm again
 		}
 	} else if status == http.StatusBadRequest && !strings.Contains(r.view.link(), "{") && r.view.name != "receiver" {
 		p.Back = p.Root + r.view.link()

@@ -234,15 +234,11 @@ func (r *request) checkLane(receiver string) error {
 
 func refuse(format string, args ...any) error { return fail(http.StatusBadRequest, format, args...) }
 
-// badValue is a refusal that a form can show beside its field.
-type badValue struct {
-	field string
-	error
-	besideField error // the text without the parameter's name, if that is another
-}
+// badValue is a refusal of one value, which the user can correct in the form.
+type badValue struct{ error }
 
 func (b badValue) Unwrap() error { return b.error }
 
 func invalid(name, text string, err error) error {
-	return badValue{name, refuse("%s=%.100s: %w", name, text, err), err}
+	return badValue{refuse("%s=%.100s: %w", name, text, err)}
 }

@@ -51,8 +51,8 @@ func TestEverydayJobsInABrowser(t *testing.T) {
 		page.Click("Maximum number")
 		page.Type("two")
 		page.Click("Update preview")
-		page.WaitFor("Correct the value below")
-		if got := page.Eval(`document.querySelector("[aria-invalid]").value`); got != "two" {
+		page.WaitFor("Nothing has changed: limit=two")
+		if got := page.Eval(`document.querySelector("input[name=limit]").value`); got != "two" {
 			t.Errorf("the invalid field has %q", got)
 		}
 		page.Click("Back")
@@ -74,8 +74,8 @@ func TestEverydayJobsInABrowser(t *testing.T) {
 		page.Click("Duration")
 		page.Type("soon")
 		confirm(page, "maintenance", "Pause")
-		page.WaitFor("Nothing has changed yet.")
-		page.Eval(`document.querySelector("[aria-invalid]").value = "1h"`)
+		page.WaitFor("Nothing has changed: for=soon")
+		page.Eval(`document.querySelector("input[name=for]").value = "1h"`)
 		page.Click("Pause")
 		page.WaitFor(", until ")
 
