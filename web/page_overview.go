@@ -99,7 +99,17 @@ func (o *overviewPage) SubjectOf(pause store.Pause) string {
 	if pause.Receiver != "" {
 		return stored.ShownName(pause.Receiver)
 	}
-	return title(cmp.Or(o.queueOf(pause.Lane), "lane "+pause.Lane))
+	return title(cmp.Or(o.QueueOf(pause.Lane), "lane "+pause.Lane))
+}
+
+// QueueOf returns the name under which the users of an Asynq Outbox know a lane, or "" for any other lane.
+func (o *overviewData) QueueOf(lane string) string {
+	for _, known := range o.Lanes {
+		if known.Name == lane && known.AsynqQueue != "" {
+			return "queue " + known.AsynqQueue
+		}
+	}
+	return ""
 }
 
 // HasPauses reports whether a lane, a receiver or a key is paused.

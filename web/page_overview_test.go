@@ -12,13 +12,13 @@ import (
 	"github.com/waybill-go/waybill/store"
 )
 
-func TestAProcessHasOneRow(t *testing.T) {
+func TestProcessesAndListsUseTheNamesOfQueues(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.enqueueTasks()
 		b.work()
 		time.Sleep(15 * time.Second)
 		page := b.get("rita", "")
-		b.shows(page, 200, "3 relays, 1 worker crm, default, queue bulk")
+		b.shows(page, 200, "relay queue bulk", "relay crm")
 		b.lacks(page, "asynq-bulk", heartbeat.Digest(b.store.Info().Registry))
 		b.lacks(b.get("rita", "deliveries?receiver=waybill.asynq.bulk"), "waybill.asynq")
 		if list := b.get("rita", "deliveries?q=queue:bulk"); strings.Contains(list.body, "receiver%3awaybill.asynq") {
