@@ -300,39 +300,19 @@ func (p *deliveriesPage) addChoices(q query, names []console.Name) {
 	}
 }
 
-// ownMeanings returns which of a producer's own ids a plain word is. Only a dedupe key has an index, so a single search
-// looks for them all, and the matches say which it has found.
+// ownMeanings returns which of a producer's own ids a plain word is.
 func (r *request) ownMeanings(q query, page *deliveriesPage) (names []console.Name, err error) {
-	ctx, st, word := r.Context(), r.unconcealed, q.plain
-	add := func(kind console.NameKind) { names = append(names, console.Name{Kind: kind, Value: word}) }
-	keyed, err := console.ByOwnIDs(ctx, st, console.OwnIDs{DedupeKey: word}, &store.Filter{})
-	if statusOf(err) == http.StatusServiceUnavailable {
-		return nil, err
-	} else if keyed.Events != nil || keyed.Incoming != nil {
-		add("dedupe key")
-	}
-	either := console.OwnIDs{DedupeKey: word, CorrelationID: word, MessageID: word, Either: true}
-	found, err := console.ByOwnIDs(ctx, st, either, &store.Filter{Since: q.Since})
-	if page.Note = found.Note; statusOf(err) == http.StatusServiceUnavailable {
-		return nil, err
-	}
-	isCorrelation, isMessage := len(found.Incoming) > len(keyed.Incoming), false
-	for ids := range slices.Chunk(found.Events, console.PageSize) {
-		events, err := st.Events(ctx, store.EventFilter{IDs: ids, NoPayload: true, Limit: -1})
-		if err != nil {
+	ids := []console.OwnIDs{{DedupeKey: q.plain}, {CorrelationID: q.plain}, {MessageID: q.plain}}
+	for i, kind := range []console.NameKind{"dedupe key", "correlation id", "message id"} {
+		if kind == "message id" && r.api && names != nil {
+			break // a script can't choose, and must keep working if a message has the same id
+		}
+		found, err := console.ByOwnIDs(r.Context(), r.unconcealed, ids[i], &store.Filter{Since: q.Since})
+		if page.Note = found.Note; statusOf(err) == http.StatusServiceUnavailable {
 			return nil, err
+		} else if found.Events != nil || found.Incoming != nil {
+			names = append(names, console.Name{Kind: kind, Value: q.plain})
 		}
-		for _, event := range events {
-			isCorrelation = isCorrelation || event.CorrelationID == word
-			isMessage = isMessage || event.Headers[stored.MessageIDHeader] == word || event.Headers[stored.InboxMessageIDHeader] == word ||
-				(event.CorrelationID != word && !slices.Contains(keyed.Events, event.ID))
-		}
-	}
-	if isCorrelation {
-		add("correlation id")
-	}
-	if isMessage && !(r.api && names != nil) { // a script can't choose, and must keep working if a message has the same id
-		add("message id")
 	}
 	return names, nil
 }
