@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
-	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/storage/port"
 	"github.com/waybill-go/waybill/internal/storage/reach"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
@@ -27,11 +26,8 @@ const BeyondError = "searched errors, but not what destinations have answered: "
 
 // BeyondList is for the last page of a list.
 func BeyondList(ctx context.Context, st store.Store, filter store.Filter) (string, error) {
-	if !filter.Since.IsZero() {
-		return olderRetries(ctx, st, filter)
-	}
 	onlyOwed := filter.State != "" || (filter.Status != "" && !filter.Status.Settled())
-	if onlyOwed || reach.HasIndex(filter) || st.Tables().Dialect().Name == "SQLite" {
+	if onlyOwed || !filter.Since.IsZero() || reach.HasIndex(filter) || st.Tables().Dialect().Name == "SQLite" {
 		return "", nil
 	}
 	top := filter.Before
@@ -50,20 +46,6 @@ func BeyondList(ctx context.Context, st store.Store, filter store.Filter) (strin
 		return "", err
 	}
 	return fmt.Sprintf("searched only the newest %s finished deliveries: %s", words.Grouped(reach.Deliveries), searchOlder), nil
-}
-
-// olderRetries counts the deliveries that are still failing, but which a time leaves out because they were due before it.
-func olderRetries(ctx context.Context, st store.Store, filter store.Filter) (string, error) {
-	if filter.Status.Settled() || (filter.State != "" && filter.State != stored.Retrying && filter.State != stored.Owed) {
-		return "", nil
-	}
-	filter.State, filter.DueBefore, filter.Since, filter.Before = stored.Retrying, filter.Since, time.Time{}, 0
-	n, err := st.Matching(ctx, store.CountRequest{Filter: filter})
-	if n == 0 {
-		return "", err
-	}
-	return words.Count(n, "delivery was due before that time and is", "deliveries were due before that time and are") +
-		" still retrying: to see those too, leave out the time", nil
 }
 
 // BeyondPayloads is for a search in payloads, which only reads the newest events unless it has a time.
