@@ -145,10 +145,8 @@ an event's own retention also applies, and its deliveries and finished batches g
 the log of actions stays for at least a year
 $ bridge prune --older-than 1us --limit 2
 pruned: 2
-the database's files won't shrink, because it reuses the freed space; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them, but locks the tables
 $ bridge prune --older-than 1us
 pruned: 3
-the database's files won't shrink, because it reuses the freed space; VACUUM FULL (MySQL: OPTIMIZE TABLE, SQLite: VACUUM) shrinks them, but locks the tables
 `)
 	})
 }

@@ -160,7 +160,6 @@ func TestSearchesSayWhatTheyLeaveOut(t *testing.T) {
 		b.line("relay --once --lane mail")
 		b.lineSays("list --status failed --since 1h", "failed at")
 		b.lineSays("retry --dry-run --since 1h", "would be retried: 1")
-		b.lineSays("list --error declined", "but not what destinations have answered")
 		time.Sleep(3 * time.Hour)
 		_, flag, _ := strings.Cut(b.line("errors --receiver a"), "to see it, use ")
 		b.lineSays("errors --receiver a "+flag, "exit")

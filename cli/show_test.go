@@ -108,7 +108,7 @@ delivery 2: Delivered to mail.receipt at 11:47:55 UTC, 230 ms after the event, f
 delivery 3: Not delivered to audit.log yet: no relay is running for the lane audit
 searched the events since 2026-12-17 10:47:55 UTC for customer.email=ann@example.org: found 1 event
 $ bridge show --payload id=5
-searched the newest 100,000 events for id=5: found none; to see which keys a payload has: bridge show event ID --show-payload
+searched the newest 100,000 events for id=5: found 0 events
 $ bridge retry 1 --reason back
 retried: 1
 $ bridge show delivery 1

@@ -109,9 +109,6 @@ func (r *request) list(search string) (any, error) {
 		page.Note = "searched only the parts of errors that you may see, and not a receiver's own words"
 	} else if err == nil && page.Next == 0 && page.Note == "" {
 		page.Note, err = console.BeyondList(r.Context(), r.Config.Store, filter)
-		if q.Error != "" && len(page.Rows()) == 0 {
-			page.Note = strings.TrimSuffix(console.BeyondError+"; "+page.Note, "; ")
-		}
 	}
 	byName := store.Filter{Event: q.Event, Since: q.Since, Until: q.Until}
 	if err == nil && len(page.Rows()) == 0 && filter.Before == 0 && q.Event != "" && reflect.DeepEqual(q.Filter, byName) {

@@ -20,10 +20,6 @@ import (
 
 const searchOlder = "to search older ones, add --since, or since: in the dashboard"
 
-// BeyondError is for a search in errors that has found nothing.
-const BeyondError = "searched errors, but not what destinations have answered: " +
-	"to select one answer, search for its letters in the list of errors, as in 'answer kqzt'"
-
 // BeyondList is for the last page of a list.
 func BeyondList(ctx context.Context, st store.Store, filter store.Filter) (string, error) {
 	onlyOwed := filter.State != "" || (filter.Status != "" && !filter.Status.Settled())
