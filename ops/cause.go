@@ -149,13 +149,8 @@ func countFailed(
 	})
 }
 
-// FailedWith returns the ids of a receiver's failed deliveries whose last error has the same cause
-// as an error.
-func FailedWith(ctx context.Context, st store.Store, receiver, text string) (ids []int64, err error) {
-	return FailedBetween(ctx, st, receiver, text, time.Time{}, time.Time{})
-}
-
-// FailedBetween is FailedWith for deliveries that failed from first to last. A zero time sets no limit.
+// FailedBetween returns the ids of a receiver's deliveries that failed from first to last, and whose last error has the same
+// cause as text. A zero time sets no limit.
 func FailedBetween(
 	ctx context.Context, st store.Store, receiver, text string, first, last time.Time,
 ) (ids []int64, err error) {

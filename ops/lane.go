@@ -24,15 +24,6 @@ const measuredAttempts = 10_000
 // surveyedIDs is how many rows of the history it adds up at most.
 const surveyedIDs = 300_000
 
-// Lanes returns the names of the lanes that this program declares, or that a running relay serves.
-func Lanes(ctx context.Context, st store.Store) ([]string, error) {
-	now, err := read.OverviewOf(ctx, st)
-	if err != nil {
-		return nil, err
-	}
-	return leasedLanes(now), nil
-}
-
 func leasedLanes(now *read.Overview) (names []string) {
 	for _, lane := range now.Lanes {
 		if lane.QueueLease > 0 {

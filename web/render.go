@@ -88,7 +88,6 @@ var functions = template.FuncMap{
 	// For lists and for a delivery's page.
 	"word":         command.Word,
 	"receiverName": stored.ShownName,
-	"ofOutbox":     stored.OfOutbox,
 	"queue":        stored.AsynqQueue,
 	"state":        stateOf,
 	"isRetry":      isRetry,
