@@ -128,7 +128,10 @@ func TestDeletedPayloadIsNamedAsTheReason(t *testing.T) {
 			return strings.Contains(b.succeeds("prune", "--older-than", "30d").out, "payloads")
 		})
 		b.prints("its payload is deleted", "retry", "1", "--status", "succeeded")
-		b.prints("add --receiver", "replay", "1", "--reopen")
-		b.prints("its payload is deleted", "replay", "1", "--reopen", "--receiver", "crm")
+		for _, args := range []string{"replay 1 --reopen", "replay 1 --reopen --receiver crm"} {
+			if got := b.succeeds(strings.Fields(args)...).err; !strings.Contains(got, "its payload is deleted") {
+				b.t.Errorf("%s doesn't name the deleted payload: %q", args, got)
+			}
+		}
 	})
 }
