@@ -55,6 +55,11 @@ func Find(s *read.State) Verdict {
 	return v
 }
 
+// Hints returns the suggestions that don't affect whether the state is OK.
+func (v Verdict) Hints(s *read.State) []string {
+	return slices.Concat(v.connectionHints(s), expiryHints(s), inboxHints(s))
+}
+
 // repeats reports whether a finding only says again what a cause says.
 func (v Verdict) repeats(found Finding) bool {
 	unless := found.Kind.definition().Unless

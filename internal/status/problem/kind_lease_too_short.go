@@ -8,7 +8,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
-	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
 )
@@ -20,9 +19,7 @@ var leaseTooShortKind = definition{
 	Meaning:   "Many messages only reach a worker after their lease has expired.",
 	Reads:     rulesChanged,
 	Reporters: []reporter{shortLeases},
-	Remedy: forLane("These messages are sent twice, which wastes the workers' time. To measure how long the lease should be:",
-		sizeLane),
-	Links: sizingButton,
+	Links:     sizingButton,
 }
 
 // staleSpan is the time in which stale messages count.
@@ -69,18 +66,13 @@ func shortLeases(s *read.State) (found []Finding) {
 				Kind: LeaseTooShort, Lane: lane.Name, Deliveries: expired,
 				What: fmt.Sprintf("%s of %s in %s only reached a worker after their lease had expired",
 					words.Grouped(expired), words.Count(taken, "message", "messages"), s.ListLanes(lane.Name)),
+				Remedy: advise("These messages are sent twice, which wastes the workers' time. To measure how long the lease should be:",
+					command.SizeLive(lane.Name)),
 			})
 		}
 	}
 	return found
 }
-
-func forLane(advice string, line func(lane string) string) func(Finding) Remedy {
-	return func(f Finding) Remedy { return advise(advice, line(f.Lane)) }
-}
-
-// sizeLane measures the queue lease that a running lane needs.
-func sizeLane(lane string) string { return "bridge size --live --lane " + escape.Shell(lane) }
 
 func sizingButton(f Finding) []command.Button {
 	return linkTo("Size the lease", "sizing/"+url.PathEscape(f.Lane))
