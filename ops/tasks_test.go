@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/status/console"
-	"github.com/waybill-go/waybill/internal/test/advice"
-	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 )
@@ -121,42 +118,6 @@ func TestDoneInWaitsForRetries(t *testing.T) {
 			b.Errorf("done in %.0f s, want an hour", got)
 		}
 	})
-}
-
-func TestLateLaneGetsAdviceThatCanServeIt(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct{ receiver, worker, want string }{
-		{"mail", "host:2:bb", "bridge --namespace waybill worker --lane bulk"},
-		{"mail", "host:1:bb", "bridge --namespace waybill run"}, // the queue can be local:
-		{stored.AsynqOutbox("bulk"), "host:1:bb", "bridge --namespace waybill processes"},
-		{stored.RabbitMQOutbox, "host:1:bb", "bridge --namespace waybill processes"},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			b := &storeBundle{T: t, reg: waybill.NewRegistry("shop")}
-			b.reg.Add(waybill.Receiver{
-				Key: test.receiver, Event: "order.placed", Options: waybill.Options{Lane: "bulk"},
-				Run: func(context.Context, *waybill.Delivery) error { return nil },
-			})
-			b.Store = sqlitetest.Memory(t, b.reg)
-			b.fire(1)
-			lanes, receivers := []string{"bulk"}, []string{test.receiver}
-			for _, wait := range []time.Duration{0, 6 * time.Minute} {
-				time.Sleep(wait)
-				for _, process := range []store.Process{
-					{ID: "host:1:aa", Kind: "relay", Queue: &store.QueueState{Receivers: receivers}},
-					{ID: test.worker, Kind: "worker", Slots: 10, Running: 10},
-				} {
-					process.Lanes, process.Receivers = lanes, receivers
-					b.must(b.Heartbeat(t.Context(), process))
-				}
-			}
-			report, err := ops.Status(t.Context(), b, nil)
-			b.must(err)
-			if len(report.Problems) != 1 || advice.Plain(report.Problems[0].Fix) != test.want {
-				t.Errorf("%s: the problems are %+v, want the advice %q", test.receiver, report.Problems, test.want)
-			}
-		})
-	}
 }
 
 // steadyHistory repeats its attempts without end, one every 12 milliseconds.

@@ -124,22 +124,19 @@ func lateLane(s *read.State, lane string, receivers []*read.Receiver) Finding {
 		verb = "are"
 	}
 	var in, done float64
-	var hasShare, hasLong bool
+	var hasShare bool
 	for _, r := range receivers {
 		done += r.DonePerMinute
 		if r.InPerMinute != nil {
 			in += *r.InPerMinute
 		}
 		hasShare = hasShare || r.Keys(flow.Share) > 0 // such a key waits although slots are free
-		hasLong = hasLong || hasLongRun(s, r)
 	}
 	slots, busy := s.Slots(lane)
 	remedy := Remedy{Advice: "To see what is occupying the slots:", Command: command.Running}
-	if (busy >= slots || hasShare) && !hasLong {
-		remedy = moreWorkers(s, lane, keys[0])
-	}
 	if busy >= slots || hasShare {
-		remedy.Advice = "Run `" + command.SizeLive(lane) + "` to see how many slots you need. " + remedy.Advice
+		remedy = advise("More workers or slots will help, unless the destination is slow or at its limit. Run `"+command.Running+
+			"` to see what is occupying the slots. To see how many you need:", command.SizeLive(lane))
 	}
 	since, deliveries, wait := wait(s, receivers...)
 	found := Finding{
@@ -164,30 +161,6 @@ func ownLaneAdvice(s *read.State, lane string) string {
 		return ""
 	}
 	return "A lane starts its oldest deliveries first, so if urgent work is waiting behind another receiver's, give it its own lane. "
-}
-
-// moreWorkers advises "bridge worker" only if the lane has such a process. That command cannot serve an outbox,
-// a queue inside one process, or a lane that runs in its relay.
-func moreWorkers(s *read.State, lane, receiver string) Remedy {
-	const advice = "All runs are short, so %s will help, unless the destination is already at its limit."
-	if stored.OfOutbox(receiver) {
-		more := "another process of your program"
-		if stored.AsynqQueue(receiver) != "" {
-			more = "another Asynq server or a higher Concurrency"
-		}
-		return Remedy{Advice: fmt.Sprintf(advice, more) + " To see each process's slots:", Command: command.Processes}
-	}
-	relays := map[string]bool{}
-	for _, relay := range s.RelaysOfLane(lane) {
-		relays[phrase.ProcessName(relay.ID)] = true
-	}
-	isAlone := func(p store.Process) bool {
-		return p.Kind == "worker" && slices.Contains(p.Lanes, lane) && !relays[phrase.ProcessName(p.ID)]
-	}
-	if slices.ContainsFunc(s.Processes, isAlone) {
-		return Remedy{Advice: fmt.Sprintf(advice, "another worker") + " To start one:", Command: command.Start("worker", lane)}
-	}
-	return Remedy{Advice: fmt.Sprintf(advice, "another process") + " To start one:", Command: command.Run}
 }
 
 // overdue reports the overdue work for which no cause is known.

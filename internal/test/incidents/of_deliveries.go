@@ -237,20 +237,9 @@ var _ = register([]Incident{{
 	begin:  fireAgo(6*time.Minute, nil),
 	Advice: []Advice{{Command: "running", Shows: "slots"}},
 }, {
-	Kind: problem.Late, Cause: "too few workers", setups: ordinary,
-	begin:  fallBehind,
-	Advice: []Advice{{Command: "worker --lane", Delivers: 2}, sizes},
-}, {
-	Kind: problem.Late, Cause: "too few processes", setups: nameless,
-	begin: func(s *Shop) {
-		fallBehind(s)
-		s.worker.ID = "host:1:bb" // the process of the relay
-	},
-	Advice: []Advice{{Command: "run", Delivers: 2}, sizes},
-}, {
-	Kind: problem.Late, Cause: "too few servers", setups: outboxes,
+	Kind: problem.Late, Cause: "too few workers",
 	begin: fallBehind, repair: redeploy,
-	Advice: []Advice{{Command: "processes", Shows: "host:2"}, sizes},
+	Advice: []Advice{{Command: "running", Shows: "slots"}, sizes},
 }, {
 	Kind: problem.Late, Cause: "workers cannot run it",
 	begin: fireAgo(15*time.Minute, func(s *Shop) {
