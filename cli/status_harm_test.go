@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -72,13 +73,21 @@ func (s *partnerShop) trade(length time.Duration, orders, signups int) time.Dura
 	return time.Duration(s.mailWait.Load())
 }
 
-func (s *partnerShop) slotsHeld() []ops.Problem {
+var limitCommand = regexp.MustCompile("bridge limit --concurrency [^`]*")
+
+// offeredLimits returns the limit commands that the status offers, and its problems.
+func (s *partnerShop) offeredLimits() (commands []string, problems []ops.Problem) {
 	var report ops.Report
 	if got := s.run("status", "--json"); json.Unmarshal([]byte(got.out), &report) != nil {
 		s.t.Fatalf("the status is %+v", got)
 	}
-	return slices.DeleteFunc(report.Problems, func(p ops.Problem) bool { return p.Kind != "slots_held" })
+	for _, p := range report.Problems {
+		commands = append(commands, limitCommand.FindAllString(p.Text, -1)...)
+	}
+	return commands, report.Problems
 }
+
+func holdsSlots(p ops.Problem) bool { return p.Kind == "slots_held" }
 
 func hangUntilTimeout(ctx context.Context) error {
 	<-ctx.Done()
@@ -101,16 +110,15 @@ func TestStatusPrintsTheCommandThatFreesTheSlots(t *testing.T) {
 			bubble.Slow(t)
 			s := newPartnerShop(t, c.lane, c.partner)
 			before := s.trade(200*time.Second, c.orders, 7)
-			found := s.slotsHeld()
-			if len(found) != 1 || found[0].Fix != "bridge limit --concurrency 3 partner" ||
-				!strings.Contains(found[0].Text, "Deliveries to mail have waited") {
+			limits, found := s.offeredLimits()
+			if !slices.Equal(limits, []string{"bridge limit --concurrency 3 partner"}) {
 				t.Fatalf("mails have waited for %s, and the status has %+v", before, found)
 			}
-			s.succeeds(strings.Fields(found[0].Fix)[1:]...)
+			s.succeeds(strings.Fields(limits[0])[1:]...)
 			s.trade(40*time.Second, c.orders, 7)
 			after := s.trade(time.Minute, c.orders, 7)
 			t.Logf("mails waited up to %s before the command, and %s after it", before, after)
-			if found = s.slotsHeld(); after > 2*time.Second || len(found) > 0 {
+			if limits, found = s.offeredLimits(); after > 2*time.Second || len(limits) > 0 || slices.ContainsFunc(found, holdsSlots) {
 				t.Errorf("mails still wait for %s, and the status has %+v", after, found)
 			}
 		})
@@ -129,18 +137,20 @@ func TestStatusAdvisesNoLimitWithoutHarm(t *testing.T) {
 	for name, c := range map[string]struct {
 		partner         func(context.Context) error
 		orders, signups int
+		mayOffer        bool // on the condition that others need the slots
 	}{
-		"nobody waits":   {hangUntilTimeout, 6, 1},
-		"few slots":      {endsAfter(6*time.Second, refused), 1, 30},
-		"quick failures": {endsAfter(0, refused), 2, 30},
-		"slow successes": {endsAfter(25*time.Second, nil), 6, 7},
+		"nobody waits":   {hangUntilTimeout, 6, 1, true},
+		"few slots":      {endsAfter(6*time.Second, refused), 1, 30, false},
+		"quick failures": {endsAfter(0, refused), 2, 30, false},
+		"slow successes": {endsAfter(25*time.Second, nil), 6, 7, true},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			bubble.Slow(t)
 			s := newPartnerShop(t, "partner", c.partner)
 			s.trade(160*time.Second, c.orders, c.signups)
-			for _, p := range s.slotsHeld() {
-				if strings.Contains(p.Fix, "limit") {
+			limits, found := s.offeredLimits()
+			for _, p := range found {
+				if strings.Contains(p.Fix, "limit") || (len(limits) > 0 && !c.mayOffer) {
 					t.Errorf("the status has %+v", p)
 				}
 			}

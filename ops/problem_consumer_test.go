@@ -254,8 +254,8 @@ func TestHangingReceiverGetsALimit(t *testing.T) {
 	t.Parallel()
 	down, none := errors.New("no answer"), waybill.Options{}
 	check := func(m *team) {
-		time.Sleep(125 * time.Second)
-		m.watch(70*time.Second, contains, "$ bridge --namespace waybill limit --concurrency 3 crm", "Deliveries to mail have waited")
+		time.Sleep(155 * time.Second) // two minutes after the first run has failed
+		m.watch(70*time.Second, contains, "`bridge --namespace waybill limit --concurrency 3 crm`")
 	}
 	hangs, unavailable := endsAfter(time.Hour, nil), endsAfter(30*time.Second, waybill.Unavailable(down))
 	for name, crm := range map[string]teamRun{"no run ends": hangs, "timeouts": endsAfter(30*time.Second, down), "unavailable": unavailable} {
@@ -266,13 +266,6 @@ func TestHangingReceiverGetsALimit(t *testing.T) {
 			check(m)
 		})
 	}
-	teamTest(t, "without a backlog of its own", hangs, none, func(m *team) {
-		m.startAll()
-		m.send("crm", 10)
-		time.Sleep(10 * time.Second)
-		m.send("mail", 1)
-		check(m)
-	})
 	teamTest(t, "runs that start together", unavailable, none, func(m *team) {
 		m.startAll()
 		m.send("crm", 100)

@@ -29,7 +29,8 @@ func unavailable(s *read.State, open []*read.Receiver) (found []Finding) {
 				r.Nouns().Count(deliveries, "delivery is waiting", "deliveries are waiting")),
 			Details: []string{phrase.Brief(o.Error)},
 			Remedy: Remedy{
-				Advice:  r.Nouns().Say("Bring the destination back, and the deliveries will continue by themselves. To list the errors:"),
+				Advice: offerLimit(s, r) +
+					r.Nouns().Say("Bring the destination back, and the deliveries will continue by themselves. To list the errors:"),
 				Command: "bridge errors" + command.ReceiverFlag(r.Key),
 			},
 		}))

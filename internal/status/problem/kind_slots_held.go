@@ -18,14 +18,10 @@ import (
 const SlotsHeld Kind = "slots_held"
 
 var slotsHeldKind = definition{
-	Kind:      SlotsHeld,
-	Meaning:   "Deliveries are waiting because one receiver's slow or hanging runs occupy the slots.",
-	Reads:     crowdings,
-	Reporters: []reporter{crowdingOut},
-	Unless:    slotsAreReported,
-	Effect:    NamesState,
-	Remedy:    always("To see the slow runs:", command.Running),
-	Links:     showDeliveries,
+	Kind:    SlotsHeld,
+	Meaning: "Deliveries are waiting because one receiver's slow or hanging runs occupy the slots.",
+	Effect:  NamesState,
+	Links:   showDeliveries,
 }
 
 // slotsHeld finds receivers with long runs that hold the slots of others. Workers pause them
@@ -52,12 +48,30 @@ func slotsHeld(s *read.State, open []*read.Receiver) (found []Finding) {
 			held.Details = append(held.Details, listSlowKeys(keys))
 			held.Remedy = limitPerKey(r, keys[0], slots)
 		}
-		if c, harms := crowdings.In(s)[r.Key]; harms && held.Remedy.Command == "" {
-			held.Details, held.Remedy = append(held.Details, c.text()), c.remedy(r)
+		if held.Remedy.Command == "" {
+			held.Remedy = advise(offerLimit(s, r)+"To see the slow runs:", command.Running)
 		}
 		found = append(found, causeOf(r, held))
 	}
 	return found
+}
+
+// offerLimit returns a sentence of advice if a limit would free slots that a receiver's long runs take from others. An
+// operator often can't repair a destination that hangs, but can always leave it only a third of the slots.
+func offerLimit(s *read.State, r *read.Receiver) string {
+	slots, _ := s.Slots(r.Lane)
+	limit, held := max(1, slots/3), heldSlots(r)
+	isLong := hasLongRun(s, r) || timesOut(s, r, held) || r.Outage.Took >= share.LongRun
+	holdsMany := r.IsPausedFor(store.SlotsHeld) || (isLong && held > int64(limit)) // it takes the slots back after that pause
+	isSet := r.Flow != nil && r.Flow.Rules.Limit.Concurrency > 0 && r.Flow.Rules.Limit.Concurrency <= limit
+	sharesWorker := slices.ContainsFunc(s.Processes, func(p store.Process) bool {
+		return p.Kind == "worker" && slices.Contains(p.Lanes, r.Lane) && len(p.Receivers) > 1
+	})
+	if !holdsMany || isSet || !sharesWorker {
+		return ""
+	}
+	return "If other receivers need the slots that it is occupying, run `" + command.LimitReceiver(r.Key, limit) +
+		"`, and remove that limit later with --reset. "
 }
 
 // hanging finds workers with runs that ignore the end of their context. Only a restart frees these slots.
