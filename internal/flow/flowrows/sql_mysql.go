@@ -41,11 +41,6 @@ SELECT receiver, held_at FROM waybill_flow_key
  UNION
 SELECT receiver, held_at FROM waybill_flow_note WHERE until > @now`,
 
-	waitingKey: `
-SELECT COALESCE((SELECT target FROM waybill_delivery FORCE INDEX (by_due)
-                  WHERE status = 'pending' AND receiver = k.receiver AND available_at = k.held_at LIMIT 1), '')
-  FROM waybill_flow_key AS k WHERE receiver = @receiver AND waits = @reason ORDER BY held_at DESC LIMIT 1`,
-
 	delayedRows: `
 SELECT id, receiver, target FROM waybill_delivery FORCE INDEX (by_event)
  WHERE event_id IN (@events) AND status = 'pending' AND target <> '' AND available_at = due_at AND due_at > @now`,

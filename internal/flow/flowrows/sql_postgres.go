@@ -46,11 +46,6 @@ SELECT receiver, held_at FROM waybill.flow_key
  UNION
 SELECT receiver, held_at FROM waybill.flow_note WHERE until > now()`,
 
-	waitingKey: `
-SELECT COALESCE((SELECT target FROM waybill.delivery
-                  WHERE status = 'pending' AND receiver = k.receiver AND available_at = k.held_at LIMIT 1), '')
-  FROM waybill.flow_key AS k WHERE receiver = @receiver::text AND waits = @reason::text ORDER BY held_at DESC LIMIT 1`,
-
 	// OFFSET 0 keeps the planner from the index of all pending rows.
 	delayedRows: `
 SELECT id, receiver, target FROM (SELECT * FROM waybill.delivery WHERE event_id = ANY(@events::bigint[]) OFFSET 0) AS d

@@ -38,11 +38,6 @@ SELECT receiver, held_at FROM waybill_flow_key
  UNION
 SELECT receiver, held_at FROM waybill_flow_note WHERE until > @now`,
 
-	waitingKey: `
-SELECT COALESCE((SELECT target FROM waybill_delivery
-                  WHERE status = 'pending' AND receiver = k.receiver AND available_at = k.held_at LIMIT 1), '')
-  FROM waybill_flow_key AS k WHERE receiver = @receiver AND waits = @reason ORDER BY held_at DESC LIMIT 1`,
-
 	// CROSS JOIN makes SQLite go through the events, and not through all pending rows.
 	delayedRows: `
 SELECT d.id, receiver, target FROM json_each(@events) AS listed CROSS JOIN waybill_delivery AS d ON event_id = listed.value

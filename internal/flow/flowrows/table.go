@@ -3,7 +3,6 @@
 package flowrows
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -43,9 +42,6 @@ type statements struct {
 	states    string // also that of the whole receiver
 	countHeld string // deliveries
 
-	// waitingKey returns the target of a key of @receiver that waits for @reason.
-	waitingKey string
-
 	// delayedRows returns the id, receiver and target of the ordinary rows of @events that have a key and were never due.
 	delayedRows string
 	// hold holds the row @id for its @key. requestHeld inserts the turn request that makes a claim find it.
@@ -83,18 +79,6 @@ func (t Table) Flows(ctx context.Context) ([]flow.State, error) {
 	}
 	all.Now = now[0]
 	return all.states(), nil
-}
-
-// Key names a key of a flow.
-type Key struct {
-	Target string `dashboard:"show"`
-}
-
-// WaitingKey returns a key that has held deliveries and waits for a reason. Its target is empty if there is none.
-func (t Table) WaitingKey(ctx context.Context, receiver string, reason flow.Reason) (Key, error) {
-	args := named.Args{"receiver": receiver, "reason": string(reason)}
-	found, err := sqldb.Find(ctx, t.db.Searching(), "find the key that waits", scan.One[string], t.sql().waitingKey, args)
-	return Key{cmp.Or(found...)}, err
 }
 
 // Wait says why the due deliveries of a key wait, as the last claim has found it.

@@ -1,6 +1,7 @@
 package read
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -45,9 +46,7 @@ func (b *Backlog) readWaits(ctx context.Context, st store.Store, states map[stri
 		if err := b.readHeld(ctx, st, r); err != nil {
 			return err
 		}
-		if err := b.addLimited(ctx, flowrows.TableOf(st), r); err != nil {
-			return err
-		}
+		b.addLimited(r)
 	}
 	return nil
 }
@@ -104,10 +103,10 @@ func (b *Backlog) readHeld(ctx context.Context, st store.Store, r *Receiver) err
 // has found is not enough to decide that: a receiver also reaches its limit for a moment while it really waits
 // for slots. So the limit is the reason only if the lane has free slots, or if the limits would allow less than
 // a tenth more deliveries than are done now.
-func (b *Backlog) addLimited(ctx context.Context, flows flowrows.Table, r *Receiver) error {
+func (b *Backlog) addLimited(r *Receiver) {
 	pending := r.Ready - r.Queued
 	if pending == 0 || r.IsPaused() {
-		return nil
+		return
 	}
 	reason, whole := b.limitReached(r)
 	turns := r.Keys(flow.Turn) + r.Keys(flow.Share)
@@ -119,7 +118,7 @@ func (b *Backlog) addLimited(ctx context.Context, flows flowrows.Table, r *Recei
 		if turns > 0 && r.hasKeys() {
 			r.Waits.Text = words.Count(turns, "key is waiting for its turn", "keys are waiting for their turns")
 		}
-		return nil
+		return
 	}
 	r.Ready = r.Queued
 	r.Waits.Reason = reason
@@ -127,12 +126,10 @@ func (b *Backlog) addLimited(ctx context.Context, flows flowrows.Table, r *Recei
 		r.Waits.Reason = flow.Order
 	}
 	r.Waits.Limited = pending
-	limit, err := r.limitText(ctx, flows, reason, whole)
-	r.Waits.Text = r.Nouns().Count(pending, "delivery is waiting", "deliveries are waiting") + " for " + limit
+	r.Waits.Text = r.Nouns().Count(pending, "delivery is waiting", "deliveries are waiting") + " for " + r.limitText(reason, whole)
 	if reason == flow.Rate && len(r.sharedWith) > 0 {
 		r.Waits.Text += ", shared with " + phrase.List(r.sharedWith)
 	}
-	return err
 }
 
 // limitReached returns the limit that the last claim has found, and whether it is that of the whole
@@ -241,40 +238,21 @@ func (r *Receiver) usesRate() bool {
 }
 
 // limitText ends the sentence "deliveries wait for".
-func (r *Receiver) limitText(ctx context.Context, flows flowrows.Table, reason flow.Reason, whole bool) (string, error) {
-	if whole {
-		return describeLimit(LimitOf(r.Flow, flow.Receiver, ""), reason), nil
+func (r *Receiver) limitText(reason flow.Reason, whole bool) string {
+	keys := words.Count(cmp.Or(r.Keys(reason), r.Keys(flow.Share)), "key", "keys")
+	switch {
+	case whole:
+		return describeLimit(LimitOf(r.Flow, flow.Receiver, ""), reason)
+	case r.Waits.Reason == flow.Order && r.hasKeys():
+		return r.Nouns().Say("earlier deliveries with the same key")
+	case r.Waits.Reason == flow.Order:
+		return r.Nouns().Say("earlier deliveries")
+	case reason == flow.Deferred && r.RestsAfterErrors():
+		return "the wait after a failed or deferred call for " + keys
+	case reason == flow.Deferred:
+		return "a destination that asked Waybill to slow down for " + keys
 	}
-	ofKeys := reason
-	if r.Keys(reason) == 0 {
-		ofKeys = flow.Share
-	}
-	keys, sameKey := words.Count(r.Keys(ofKeys), "key", "keys"), " with the same key"
-	if r.Keys(ofKeys) == 1 {
-		key, err := flows.WaitingKey(ctx, r.Key, ofKeys)
-		if err != nil {
-			return "", err
-		}
-		if key.Target != "" {
-			keys = phrase.Key(key.Target)
-			sameKey = " with " + keys
-		} else if !r.hasKeys() {
-			sameKey = ""
-		}
-	}
-	switch r.Waits.Reason {
-	case flow.Order:
-		if r.Waits.Limited == 1 {
-			return "an earlier one" + sameKey, nil
-		}
-		return r.Nouns().Say("earlier deliveries") + sameKey, nil
-	case flow.Deferred:
-		if r.RestsAfterErrors() {
-			return "the wait after a failed or deferred call for " + keys, nil
-		}
-		return "a destination that asked Waybill to slow down for " + keys, nil
-	}
-	return fmt.Sprintf("the %s limit of %s", reason, keys), nil
+	return fmt.Sprintf("the %s limit of %s", reason, keys)
 }
 
 // describeLimit returns a text such as "the rate limit of 20/s, set by ann@host".

@@ -30,7 +30,7 @@ func TestAForgottenStatementIsFoundAtOnce(t *testing.T) {
 func TestNamespaceMayBeginWithTheDefaultOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		st := sqlitetest.Memory(t, waybill.NewRegistry("shop"), sqlite.Options{Namespace: "waybill_shop"})
-		if _, err := flowrows.TableOf(st).WaitingKey(t.Context(), "mail", "rate"); err != nil {
+		if _, err := flowrows.TableOf(st).Wait(t.Context(), "mail", "acme"); err != nil {
 			t.Error(err)
 		}
 	})
