@@ -38,7 +38,6 @@ var _ = register([]Incident{{
 	},
 	Advice: []Advice{
 		{Command: "retry --now", Delivers: 5},
-		{From: "resume --receiver=RECEIVER", Command: "retry --now", Delivers: 5},
 	},
 }, {
 	Kind: problem.Failing, Cause: "one delivery",
