@@ -130,12 +130,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 				b.Fatal(err)
 			}
 		}, "Delivered to crm at 00:10:00 UTC, 10 min after the event, first attempt; 1 earlier run ended without an outcome, because a worker was killed or lost the database", ""},
-		{"queued", func(b *testBundle) { b.claim() }, "Not delivered to crm yet: it is in the queue, waiting for a free worker", "bridge --namespace waybill running"},
-		{"its message is lost", func(b *testBundle) {
-			b.claim()
-			time.Sleep(time.Minute)
-			b.heartbeats("crm")
-		}, "Not delivered to crm yet: it is still queued although workers are free, so the queue has probably lost its message; it will be queued again at 00:05:00 UTC", "bridge --namespace waybill status"},
+		{"queued", func(b *testBundle) { b.claim() }, "Not delivered to crm yet: it is in the queue, waiting for a free worker; if its message is lost, it will be queued again at 00:05:00 UTC", "bridge --namespace waybill running"},
 		{"due", func(b *testBundle) { time.Sleep(time.Second) },
 			"Not delivered to crm yet: it has been due since 00:00:00 UTC and is waiting for its turn", "bridge --namespace waybill status"},
 		{"waits for another attempt", func(b *testBundle) { b.attempt(0, again) },

@@ -171,15 +171,6 @@ func (o *Overview) Lane(name string) *Lane {
 	return nil
 }
 
-// QueuedFor returns how long ago a relay claimed a queued row. It is 0 if the lane's lease is unknown.
-func (o *Overview) QueuedFor(row store.Delivery) time.Duration {
-	lane := o.Lane(o.LaneOf(row.Receiver))
-	if lane == nil || lane.QueueLease == 0 {
-		return 0
-	}
-	return o.Age(row.LeaseEndsAt) + lane.QueueLease
-}
-
 // Age returns how long ago a time was.
 func (o *Overview) Age(at time.Time) time.Duration { return o.At.Sub(at) }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/heartbeat"
 	"github.com/waybill-go/waybill/internal/feature/killed"
 	"github.com/waybill-go/waybill/internal/flow"
 	"github.com/waybill-go/waybill/internal/status/command"
@@ -141,11 +140,9 @@ func describeOwed(now *read.Overview, d *Explained) (why, fix string) {
 	case read.IsNotRun(d.LastError):
 		reason := phrase.Brief(strings.TrimPrefix(d.LastError, store.NotRun))
 		return "workers can't run it, but will keep trying: " + reason, command.Processes
-	case d.Status == waybill.Queued && isLost(now, d):
-		const lost = "it is still queued although workers are free, so the queue has probably lost its message"
-		return lost + "; it will be queued again at " + now.UTC(d.LeaseEndsAt), command.Status
 	case d.Status == waybill.Queued:
-		return "it is in the queue, waiting for a free worker", command.Running
+		return "it is in the queue, waiting for a free worker; if its message is lost, it will be queued again at " +
+			now.UTC(d.LeaseEndsAt), command.Running
 	case !d.AvailableAt.After(now.At):
 		return describeWait(now, d)
 	case read.WasStopped(d.Delivery): // its receiver may still be running, so a retry mustn't skip this wait
@@ -179,13 +176,6 @@ func describeUnplanned(now *read.Overview, d *Explained) (why, fix string) {
 		return "its relay can't create the deliveries for this event, but will keep trying" + lastError(d), command.Subscriptions
 	}
 	return "its relay hasn't created the deliveries for this event yet", command.Status
-}
-
-// isLost reports whether a queued delivery waits although a worker has had free slots for two
-// heartbeats. Its queue lease says since when.
-func isLost(now *read.Overview, d *Explained) bool {
-	slots, busy := now.Slots(now.LaneOf(d.Receiver))
-	return busy < slots && now.QueuedFor(d.Delivery) >= heartbeat.Alive
 }
 
 // missing says which kind of process is missing for a receiver, or nothing.
