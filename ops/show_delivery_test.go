@@ -96,7 +96,7 @@ func TestDeliveryInOneSentence(t *testing.T) {
 			b.attempt(0, failed)
 			b.retry()
 			b.attempt(time.Second, store.Ack{Status: waybill.Succeeded})
-		}, "Delivered to crm at 00:00:01 UTC, 1 s after the event, first attempt after a manual retry", ""},
+		}, "Delivered to crm at 00:00:01 UTC, 1 s after the event, first attempt", ""},
 		{"failed", func(b *testBundle) {
 			b.attempt(0, again)
 			time.Sleep(10 * time.Minute)

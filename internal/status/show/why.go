@@ -34,9 +34,6 @@ func describe(now *read.Overview, d *Explained) (text, fix string) {
 			text += phrase.Span(d.SettledAt.Sub(d.RecordedAt)) + d.say(" after the event, ")
 		}
 		text += nth(d.Attempts)
-		if wasSettled(d) {
-			text += " after a manual retry"
-		}
 		if d.Answer != "" {
 			text += ", " + phrase.Brief(d.Answer)
 		}
@@ -71,17 +68,6 @@ func describe(now *read.Overview, d *Explained) (text, fix string) {
 }
 
 func (d *Explained) say(text string) string { return phrase.For(d.Receiver).Say(text) }
-
-// wasSettled reports whether the delivery had ended before and was owed again.
-func wasSettled(d *Explained) bool {
-	ends := 0
-	for _, attempt := range d.History {
-		if waybill.Status(attempt.Outcome).Settled() {
-			ends++
-		}
-	}
-	return ends > 1 || (ends == 1 && !d.Status.Settled())
-}
 
 func lastError(d *Explained) string {
 	if d.LastError == "" {
