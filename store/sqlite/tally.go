@@ -7,6 +7,7 @@ import (
 
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
+	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/internal/rows"
 )
@@ -43,27 +44,42 @@ const (
 INSERT INTO waybill_tally (minute, receiver, bytes) SELECT ` + minuteSQL + `, '', (` + sizeSQL + `)
  WHERE NOT EXISTS (SELECT * FROM waybill_tally WHERE minute = ` + minuteSQL + ` AND receiver = '')`
 
-	sampleOwedSQL = `
-INSERT INTO waybill_tally (minute, receiver, owed)
-SELECT ` + minuteSQL + `, receiver, sum(rows)
+	owedOfEachSQL = `
+SELECT receiver, sum(rows)
   FROM (SELECT receiver, count(*) AS rows FROM waybill_delivery INDEXED BY waybill_delivery_due
          WHERE status = 'pending' GROUP BY receiver
          UNION ALL
         SELECT receiver, count(*) FROM waybill_delivery INDEXED BY waybill_delivery_claimed
          WHERE status = 'claimed' GROUP BY receiver)
- GROUP BY receiver
+ GROUP BY receiver`
+
+	sampledSQL = `SELECT EXISTS (SELECT * FROM waybill_tally WHERE minute = ` + minuteSQL + ` AND receiver = '')`
+
+	sampleOwedSQL = `
+INSERT INTO waybill_tally (minute, receiver, owed) VALUES (` + minuteSQL + `, @receiver, @owed)
     ON CONFLICT (minute, receiver) DO UPDATE SET owed = excluded.owed`
 )
 
-// Sample writes how much is owed, and the size of the file, once a minute.
+// Sample writes how much is owed, and the size of the file, once a minute. It counts before it takes the write lock,
+// because the application would otherwise wait for the count of a large backlog.
 func (d *database) Sample(ctx context.Context) error {
-	_, err := write(ctx, d.searching(), "write how much is owed", func(s *step) (bool, error) {
-		if isFirst, err := s.changeRow(sampleSQL); !isFirst {
-			return false, err
-		}
-		return s.changeRow(sampleOwedSQL)
-	})
-	return err
+	d = d.searching()
+	if sampled, err := sqldb.FindOne(ctx, d, "look for a sample", scan.One[bool], sampledSQL); err != nil || sampled {
+		return err
+	}
+	read := func(r scan.Row, into *store.Tally) error { return r.Scan(&into.Receiver, &into.Owed) }
+	counts, err := sqldb.Find(ctx, d, "count what is owed", read, owedOfEachSQL)
+	if err != nil {
+		return err
+	}
+	writes := []sqldb.Statement{sqldb.Exec(sampleSQL)}
+	for _, count := range counts {
+		writes = append(writes, sqldb.Exec(sampleOwedSQL, named.Args{"receiver": count.Receiver, "owed": count.Owed}))
+	}
+	if err := d.Write(ctx, writes...); err != nil {
+		return fmt.Errorf("write how much is owed: %w", err)
+	}
+	return nil
 }
 
 // A receiver without a count in a minute with a sample owed nothing.
