@@ -13,6 +13,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
+	"github.com/waybill-go/waybill/worker"
 )
 
 // countGiveUps sets Options.GiveUp. Each call must be for endpoint "a", with that text in its cause.
@@ -171,6 +172,15 @@ func TestRetrySendsAllThatADisabledEndpointHasMissed(t *testing.T) {
 	}
 }
 
+func wrapErrors(next func(context.Context, *waybill.Delivery) error) func(context.Context, *waybill.Delivery) error {
+	return func(ctx context.Context, d *waybill.Delivery) error {
+		if err := next(ctx, d); err != nil {
+			return fmt.Errorf("%s: %w", d.Receiver, err)
+		}
+		return nil
+	}
+}
+
 func TestADisabledEndpointIsNoProblem(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(b *testBundle) {
@@ -182,6 +192,7 @@ func TestADisabledEndpointIsNoProblem(t *testing.T) {
 			}
 			return nil
 		}
+		b.middleware = []worker.Middleware{wrapErrors}
 		endpoint := store.Filter{Receiver: "webhooks", Target: "a"}
 		b.fire(0, 2, "a")
 		if n, _, err := ops.Cancel(b.Context(), b.store, endpoint, operator); n != 2 || err != nil {
@@ -201,6 +212,23 @@ func TestADisabledEndpointIsNoProblem(t *testing.T) {
 		}
 		time.Sleep(2 * time.Minute)
 		b.wantDeliveries(waybill.Succeeded, 5)
+	})
+}
+
+func TestADisabledEndpointKeepsAnEventWithAShortRetention(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		b.lookupErr = func(string) error { return ErrDeleted }
+		b.start()
+		event := order{1, []string{"a"}}
+		_, err := b.store.FireAll(b.Context(), waybill.Envelope{Event: event, Delete: waybill.WhenSucceeded},
+			waybill.Envelope{Event: event, Keep: time.Second}, waybill.Envelope{Event: event, Keep: 90 * day})
+		if err != nil {
+			b.Fatal(err)
+		}
+		time.Sleep(10 * time.Minute)
+		b.wantDeliveries(waybill.Failed, 2)
+		b.wantDeliveries(waybill.Cancelled, 1)
 	})
 }
 

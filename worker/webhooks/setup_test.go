@@ -21,6 +21,7 @@ import (
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/store/sqlite"
+	"github.com/waybill-go/waybill/worker"
 )
 
 // order is the event of the tests.
@@ -56,6 +57,7 @@ type testBundle struct {
 	answer     func(id string, n int) int
 	retryAfter string
 	lookupErr  func(id string) error
+	middleware []worker.Middleware
 
 	mu       sync.Mutex
 	requests map[string][]request
@@ -93,7 +95,7 @@ func (b *testBundle) start() (stop func()) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		options := bridge.Options{Poll: time.Minute, Drain: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
+		options := bridge.Options{Poll: time.Minute, Drain: time.Millisecond, Middleware: b.middleware, Logger: slog.New(slog.DiscardHandler)}
 		if err := bridge.Run(ctx, b.store, local.New(), options); err != nil {
 			b.Error(err)
 		}

@@ -82,7 +82,7 @@ type Endpoint struct {
 
 // ErrDeleted is what your lookup function should return for a deleted or disabled endpoint. Its deliveries are then
 // cancelled without a request, and without a call to [Options.GiveUp]. If the endpoint is enabled again, a retry with its
-// id as the target sends them. In an ordered flow, the first one fails instead, so that the others wait behind it.
+// id as the target sends them. They fail instead if that is needed to keep their order, or an event with a short Keep.
 var ErrDeleted = errors.New("the endpoint is deleted")
 
 // NewSecret returns a random signing secret for an [Endpoint], in the format that Standard Webhooks libraries expect.
