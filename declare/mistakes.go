@@ -32,11 +32,13 @@ func (s *section) warnOfOtherReferences(name, text string) {
 }
 
 // upperReference matches ${NAME} and $${NAME}. It leaves out names in lower case, which are common in templates.
-var upperReference = regexp.MustCompile(`\$?\$\{[A-Z_][A-Z0-9_]*[-:=?+}]`)
+var upperReference = regexp.MustCompile(`\$?\$\{[A-Z_][A-Z0-9_]*\b`)
+
+var lowerReference = regexp.MustCompile(`\$\{[A-Z0-9_]*[a-z]`)
 
 // literal returns the value of a field in which variables aren't inserted. It refuses one, which would be taken for text.
 func (s *section) literal(name, text string) string {
-	s.warnOfOtherReferences(name, text)
+	s.warnOfOtherReferences(name, lowerReference.ReplaceAllLiteralString(text, " $NAME "))
 	return upperReference.ReplaceAllStringFunc(text, func(found string) string {
 		if !strings.HasPrefix(found, "$$") {
 			remedy := "write the value itself"
@@ -50,16 +52,21 @@ func (s *section) literal(name, text string) string {
 }
 
 var (
-	shell      = regexp.MustCompile(`(^|/)[a-z]{0,2}sh$`)
-	scriptFlag = regexp.MustCompile(`^-[a-z]*c$`)
+	shell      = regexp.MustCompile(`(^|/)([a-z]{0,2}sh|su|flock|runuser)$`)
+	scriptFlag = regexp.MustCompile(`^-[A-Za-z]*c[A-Za-z]*$`)
 )
 
-// literalArguments leaves a script as it is, because its shell inserts the variables.
+// literalArguments leaves a script as it is, because its shell inserts the variables. The script is the first argument
+// after the shell's -c that isn't another flag.
 func (s *section) literalArguments(command []string) []string {
+	scriptFollows := false
 	for i, argument := range command {
-		if i == 0 || !scriptFlag.MatchString(command[i-1]) || !slices.ContainsFunc(command[:i], shell.MatchString) {
-			command[i] = s.literal("command", argument)
+		if scriptFollows && !strings.HasPrefix(argument, "-") {
+			scriptFollows = false
+			continue
 		}
+		scriptFollows = scriptFollows || (scriptFlag.MatchString(argument) && slices.ContainsFunc(command[:i], shell.MatchString))
+		command[i] = s.literal("command", argument)
 	}
 	return command
 }
