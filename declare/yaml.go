@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -69,6 +70,11 @@ func valuesOf(node *yaml.Node) string {
 
 func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.ShortTag() == "!!null" }
 
+// maxMarks limits the memory of the YAML parser, which needs about 400 bytes for each mark that begins a field or an item.
+const maxMarks = 200_000
+
+var mark = regexp.MustCompile(`[,\[{]|[-:?](\s|$)`)
+
 // These limit a file in which each alias is replaced by its value.
 const (
 	maxValues   = 1_000_000
@@ -77,6 +83,10 @@ const (
 
 // parseWithinLimits is parse for a file that may be too large. Then it returns nil.
 func (f *file) parseWithinLimits(data []byte) *yaml.Node {
+	if len(mark.FindAllIndex(data, maxMarks+1)) > maxMarks {
+		f.fail(1, "the file has more than %d fields and items: split it, and repeat --receivers", maxMarks)
+		return nil
+	}
 	root := f.parse(data)
 	size := &expansion{file: f, open: map[*yaml.Node]bool{}}
 	if root == nil || !size.add(root, 0) {
