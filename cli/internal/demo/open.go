@@ -87,6 +87,7 @@ func (d *demo) openStore(ctx context.Context, reg *waybill.Registry, keep time.D
 		table = "waybill.reservation"
 	}
 	d.table = tables.Name("reservation")
+	d.onExit(func(ctx context.Context) error { return tables.Write(ctx, sqldb.Exec("DROP TABLE IF EXISTS "+table)) })
 	return tables.Write(ctx, sqldb.Exec("CREATE TABLE "+table+" (delivery_id bigint)"))
 }
 
