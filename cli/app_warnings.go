@@ -99,7 +99,7 @@ func (a *app) warnOfEmptyLanes() {
 func checkMisspelled(cmd *cobra.Command, environment []string) error {
 	for _, name := range []string{"store", "namespace", "service", "keep"} {
 		flag, want := settingOf(cmd, name), variableName(name)
-		if flag == nil || flag.Annotations[variables] == nil || flag.Changed || getenv(want) != "" {
+		if flag == nil || flag.Annotations[variables] == nil || flag.Changed || getenv(want) != "" || cmd.Name() == "version" {
 			continue
 		}
 		for _, variable := range environment {

@@ -80,6 +80,7 @@ func TestAMisspelledVariableDoesNotSelectOtherData(t *testing.T) {
 		{"WAYBILL_KEPP", "365d", "list", ""},
 		{"WAYBILL_SERVICE_URL", "http://waybill", "list", ""},
 		{"WAYBILL_SERVICE_HOST", "10.0.0.7", "list", ""},
+		{"WAYBILL_NAMESPCE", "eu", "version", ""},
 		{"WAYBILL_QUEUE", "mail", "list", ""},
 		{"WAYBILL_SLOST", "5", "list", ""},
 	} {
