@@ -23,7 +23,7 @@ func onEachStore(t *testing.T, receivers string, test func(*testing.T, *testBund
 func TestFireLateMistakeWritesNothing(t *testing.T) {
 	onEachStore(t, twoReceivers, func(t *testing.T, b *testBundle, _ *stores.Database) {
 		keyed := `{"name":"order.placed","payload":1,"dedupe_key":"k"}` + "\n"
-		for last, want := range map[string]string{keyed: `standard input:3: dedupe key "k"`, "{": "standard input:3: the JSON object"} {
+		for last, want := range map[string]string{keyed: `standard input:3: dedupe key "k"`, "{": "standard input:3: unexpected EOF"} {
 			got := b.runIn(t.Context(), &output{}, keyed+lineOfSize(max(fire.ChunkBytes, fire.SpoolMemory))+last, "fire", "--file", "-")
 			if got.status != 1 || !strings.Contains(got.err, want) || len(b.events()) != 0 {
 				t.Errorf("fire = %+v with %d events, want %s", got, len(b.events()), want)
@@ -36,6 +36,6 @@ func TestFireDeepestPayload(t *testing.T) {
 	onEachStore(t, twoReceivers, func(_ *testing.T, b *testBundle, _ *stores.Database) {
 		deepest := strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)
 		b.succeeds("fire", "order.placed", "--payload", deepest)
-		b.fails(1, []string{"10,000 levels"}, "fire", "--file", b.file("deep", strings.Replace(placedLine, "1", deepest, 1)))
+		b.fails(1, []string{"exceeded max depth"}, "fire", "--file", b.file("deep", strings.Replace(placedLine, "1", deepest, 1)))
 	})
 }

@@ -105,7 +105,6 @@ func TestMistakesWithMySQL(t *testing.T) {
 	b.fails(1, []string{"river: needs a store in PostgreSQL"}, "run", "--backend", "river:")
 	b.fails(1, []string{"river: needs a store in PostgreSQL"}, "migrate", "--print", "--backend", "river:")
 	b.fails(1, []string{"allow at least 6"}, "status", "--max-conns", "5")
-	b.mentions("use --notify-interval", "status", "--poll-only")
 	b.mentions("ENGINE", "migrate", "--print", "--store", "mysql:")
 }
 

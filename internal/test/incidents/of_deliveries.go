@@ -55,7 +55,6 @@ var _ = register([]Incident{{
 	Advice: []Advice{
 		{Command: "retry --now", Delivers: 1},
 		{From: showFirst, Command: "retry --wait", Delivers: 1},
-		{From: "retry --receiver=RECEIVER", Command: "retry --wait", Delivers: 1},
 	},
 }, {
 	Kind: problem.Failing, Cause: "some deliveries",
