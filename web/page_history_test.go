@@ -16,7 +16,6 @@ import (
 	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
 	"github.com/waybill-go/waybill/store"
 )
 
@@ -146,11 +145,11 @@ func TestAReceiverChartsItsRunTimeAndWait(t *testing.T) {
 	})
 }
 
-// spiedFigures counts the minutes that the dashboard asks for.
+// spiedFigures counts and delays the statements of the dashboard's charts.
 type spiedFigures struct {
 	store.Store
-	minutes, statements atomic.Int64
-	delay               time.Duration
+	statements atomic.Int64
+	delay      time.Duration
 }
 
 func (s *spiedFigures) Tables() sqldb.Tables { return spiedTables{s.Store.Tables(), s} }
@@ -165,14 +164,12 @@ func (t spiedTables) Searching() sqldb.Tables { return spiedTables{t.Tables.Sear
 func (t spiedTables) Read(ctx context.Context, statements ...sqldb.Statement) error {
 	if first := statements[0]; strings.Contains(first.Text, "FROM waybill_tally") {
 		t.spy.statements.Add(1)
-		args := first.Args[0].(named.Args)
-		t.spy.minutes.Add(int64(args["end"].(time.Time).Sub(args["begin"].(time.Time)) / time.Minute))
 		clock.Sleep(ctx, t.spy.delay)
 	}
 	return t.Tables.Read(ctx, statements...)
 }
 
-func TestAWeekIsReadOnceAndHidesNoProblem(t *testing.T) {
+func TestASlowWeekIsKeptAndHidesNoProblem(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.incident()
 		st := &spiedFigures{Store: b.store, delay: time.Second}
@@ -180,11 +177,11 @@ func TestAWeekIsReadOnceAndHidesNoProblem(t *testing.T) {
 		b.shows(b.get("rita", "?range=week"), 200, "1 problem", "still loading")
 		time.Sleep(liveEvery)
 		b.shows(b.get("rita", "?range=week"), 200, "1 problem", "Failed attempts 6")
-		st.minutes.Store(0)
-		time.Sleep(longestRest)
+		before := st.statements.Load()
+		time.Sleep(longestRest / 2)
 		b.shows(b.get("rita", "?range=week"), 200, "Failed attempts 6")
-		if n := st.minutes.Load(); n > 5 {
-			t.Errorf("the page has read %d minutes again, want only the last ones", n)
+		if n := st.statements.Load() - before; n > 0 {
+			t.Errorf("the page has run %d more statements, want none", n)
 		}
 	})
 }

@@ -54,11 +54,12 @@ type Period struct {
 	Counted int `json:"counted_minutes"`
 }
 
-// Histories reads the histories of one store, and keeps the minutes that are over.
+const longestHistory = 7 * 24 * time.Hour
+
+// Histories reads the histories of one store, and keeps the run times of the current minute.
 // The zero value is ready, even for concurrent use.
 type Histories struct {
-	minutes show.Minutes
-	times   sync.Map // the *RunTimes of the current minute, by timesKey
+	times sync.Map // the *RunTimes of the current minute, by timesKey
 }
 
 // Read returns the history of a receiver up to the time of a report. The empty receiver selects all.
@@ -70,7 +71,7 @@ func (h *Histories) Read(ctx context.Context, report *ops.Report, receiver strin
 		return nil, err
 	}
 	names, owed := r.namesInFigures(receiver)
-	minutes, err := h.minutes.Read(ctx, figures.TableOf(r.store), names, begin, current)
+	minutes, err := readMinutes(ctx, figures.TableOf(r.store), names, begin, current.Add(time.Minute))
 	if err != nil {
 		return nil, err
 	}
@@ -83,9 +84,22 @@ func (h *Histories) Read(ctx context.Context, report *ops.Report, receiver strin
 	return history, nil
 }
 
+// readMinutes reads a day at a time to keep each statement short, because a week of 200 receivers has two million rows.
+func readMinutes(ctx context.Context, from figures.Table, names []string, begin, end time.Time) (all []figures.Minute, err error) {
+	for begin.Before(end) {
+		next := begin.Add(min(24*time.Hour, end.Sub(begin)))
+		day, err := from.Minutes(ctx, names, begin, next)
+		if err != nil {
+			return nil, err
+		}
+		all, begin = append(all, day...), next
+	}
+	return all, nil
+}
+
 // periods divides the span before a report into steps, from begin to the start of the current minute.
 func (r Report) periods(span time.Duration) (begin, current time.Time, step time.Duration, err error) {
-	if span < time.Hour || span > show.LongestHistory {
+	if span < time.Hour || span > longestHistory {
 		return begin, current, 0, input.Errorf("read the history of %s: use a time between an hour and a week", span)
 	}
 	step = stepOf(span)
@@ -98,7 +112,7 @@ func stepOf(span time.Duration) time.Duration {
 	switch {
 	case span < 24*time.Hour:
 		return time.Minute
-	case span < show.LongestHistory:
+	case span < longestHistory:
 		return 15 * time.Minute
 	}
 	return time.Hour
