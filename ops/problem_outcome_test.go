@@ -130,8 +130,7 @@ func TestShowUsesTheQueueLeaseOfTheRelay(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		shown := b.program(waybill.NewRegistry("shop")).show(claimed[0].DeliveryID)
-		lacks(b.T, shown, "lost")
-		contains(b.T, shown, "worker")
+		contains(b.T, shown, "waiting for a free worker", "queued again at 00:00:30 UTC")
 	})
 }
 

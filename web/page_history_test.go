@@ -189,7 +189,7 @@ func TestASlowWeekIsKeptAndHidesNoProblem(t *testing.T) {
 func TestASlowChartKeepsLoadingAfterItsPage(t *testing.T) {
 	inBubble(t, func(b *testBundle) {
 		b.incident()
-		b.serve(&spiedFigures{Store: b.store, delay: 8 * time.Second})
+		b.serve(&spiedFigures{Store: b.store, delay: 16 * time.Second})
 		b.shows(b.get("rita", "api/"), 200, `"loading":true`)
 		for _, page := range []string{"", "receiver?name=crm.notify"} {
 			b.shows(b.get("rita", page), 200, "failed for good", "The chart is still loading. Reload the page")
