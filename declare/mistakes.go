@@ -51,25 +51,27 @@ func (s *section) literal(name, text string) string {
 	})
 }
 
-var (
-	shell      = regexp.MustCompile(`(^|/)([a-z]{0,2}sh|su|flock|runuser)$`)
-	scriptFlag = regexp.MustCompile(`^-[A-Za-z]*c[A-Za-z]*$`)
+const (
+	shellOptions = `(?: [-+][A-Za-z]*[oO] \w+| [-+]\S*)*`
+	shellCall    = `(?:a|ba|da|k|mk|z|fi|pw)?sh` + shellOptions + ` -[A-Za-z]*c[A-Za-z]*(?:o \w+)?` + shellOptions
+	otherOptions = `(?: -[sw] \S+| -\S*)*`
+	otherCall    = `(?:su|runuser|flock)` + otherOptions + `(?: \S+)?` + otherOptions + ` (?:-c|--command)`
 )
 
-// literalArguments leaves a script as it is, because its shell inserts the variables. The script is the first argument
-// after the shell's -c that isn't another flag.
+// beforeScript matches arguments that end with the call of a shell up to its script, such as "timeout 9 bash -c -e".
+var beforeScript = regexp.MustCompile(`(?:^|[ /])(?:` + shellCall + `|` + otherCall + `)$`)
+
+// literalArguments leaves a script as it is, because its shell inserts the variables.
 func (s *section) literalArguments(command []string) []string {
-	scriptFollows := false
 	for i, argument := range command {
-		if scriptFollows && !strings.HasPrefix(argument, "-") {
-			scriptFollows = false
-			continue
+		if !beforeScript.MatchString(strings.Join(command[max(0, i-maxShellArguments):i], " ")) {
+			command[i] = s.literal("command", argument)
 		}
-		scriptFollows = scriptFollows || (scriptFlag.MatchString(argument) && slices.ContainsFunc(command[:i], shell.MatchString))
-		command[i] = s.literal("command", argument)
 	}
 	return command
 }
+
+const maxShellArguments = 16 // before its script, so that a long command doesn't take quadratic time
 
 // otherPattern matches lists, regular expressions and the wildcards of brokers and of SQL.
 var otherPattern = regexp.MustCompile(`[,;|?^%]|\.\w+ +\w+\.\w|(^|[./])[#>+]($|[./])|\\\.|\[.+\]`)
