@@ -85,7 +85,7 @@ func (r *receiver) skip(ctx context.Context, d *waybill.Delivery) (err error) {
 	notSent := fmt.Errorf("not sent: %w or disabled", ErrDeleted)
 	fails := r.options.Flow.Ordered && !r.options.Flow.SkipFailed
 	if st := store.From(ctx); !fails && st != nil {
-		if fails, err = failure.HasShortKeep(ctx, st, d.Event.ID); err != nil {
+		if fails, err = failure.KeepsLonger(ctx, st, d.Event.ID); err != nil {
 			return err
 		}
 	}

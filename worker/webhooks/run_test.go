@@ -222,13 +222,14 @@ func TestADisabledEndpointKeepsAnEventWithAShortRetention(t *testing.T) {
 		b.start()
 		event := order{1, []string{"a"}}
 		_, err := b.store.FireAll(b.Context(), waybill.Envelope{Event: event, Delete: waybill.WhenSucceeded},
-			waybill.Envelope{Event: event, Keep: time.Second}, waybill.Envelope{Event: event, Keep: 90 * day})
+			waybill.Envelope{Event: event, Keep: time.Second}, waybill.Envelope{Event: event, Keep: 90 * day},
+			waybill.Envelope{Event: event, Keep: 7 * day, Delete: waybill.WhenSettled})
 		if err != nil {
 			b.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)
 		b.wantDeliveries(waybill.Failed, 2)
-		b.wantDeliveries(waybill.Cancelled, 1)
+		b.wantDeliveries(waybill.Cancelled, 2)
 	})
 }
 
