@@ -53,13 +53,14 @@ func (s *section) literal(name, text string) string {
 
 const (
 	shellOptions = `(?: [-+][A-Za-z]*[oO] \w+| [-+]\S*)*`
-	shellCall    = `(?:a|ba|da|k|mk|z|fi|pw)?sh` + shellOptions + ` -[A-Za-z]*c[A-Za-z]*(?:o \w+)?` + shellOptions
-	otherOptions = `(?: -[sw] \S+| -\S*)*`
-	otherCall    = `(?:su|runuser|flock)` + otherOptions + `(?: \S+)?` + otherOptions + ` (?:-c|--command)`
+	shellCall    = `(?:a|r?ba|da|t?c|k|mk|z|fi|pw)?sh` + shellOptions + ` -[A-Za-z]*c[A-Za-z]*(?:o \w+)?` + shellOptions
+	suOptions    = `(?: (?:-[sgG]|--shell|--group) \S+| -\S+)*`
+	suCall       = `(?:su|runuser)` + suOptions + `(?: -)?(?: \w\S*)?` + suOptions + ` (?:-[a-z]*c|--command)`
+	flockCall    = `flock(?: -\S+| [\d.]+)* \S+ (?:-c|--command)`
 )
 
 // beforeScript matches arguments that end with the call of a shell up to its script, such as "timeout 9 bash -c -e".
-var beforeScript = regexp.MustCompile(`(?:^|[ /])(?:` + shellCall + `|` + otherCall + `)$`)
+var beforeScript = regexp.MustCompile(`(?:^|[ /])(?:` + shellCall + `|` + suCall + `|` + flockCall + `)$`)
 
 // literalArguments leaves a script as it is, because its shell inserts the variables.
 func (s *section) literalArguments(command []string) []string {
