@@ -30,11 +30,13 @@ func (u connUse) hasProgramsSettings() bool { return u == forTransactions || u =
 
 // connector opens connections within the limit, runs a statement on each, and explains why none can be made.
 type connector struct {
-	driver.Connector
-	pools *pools
-	use   connUse
-	setup string
+	config *mysql.Config
+	pools  *pools
+	use    connUse
+	setup  string
 }
+
+func (connector) Driver() driver.Driver { return &mysql.MySQLDriver{} }
 
 func (c connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.pools.timeout) // the pool also connects without a caller
@@ -107,7 +109,12 @@ func connOf(on *sql.Conn) (c *conn) {
 func (c *conn) dial(ctx context.Context) error {
 	p := c.from.pools
 	resetsBefore := p.resets.Load()
-	opened, err := c.from.Connector.Connect(ctx)
+	// If a server doesn't offer the preferred TLS, the driver turns it off in its connector, so connections can't share one.
+	own, err := mysql.NewConnector(c.from.config)
+	if err != nil {
+		return err
+	}
+	opened, err := own.Connect(ctx)
 	if remedy, isLimit := limitRemedies[numberOf(err)]; isLimit {
 		p.refusals.NoteConnectionLimit(err.Error() + ": " + remedy)
 	}

@@ -1,9 +1,15 @@
 package mysql_test
 
 import (
+	"bytes"
 	"context"
+	"crypto/tls"
 	"database/sql"
+	"net"
+	"sync/atomic"
 	"testing"
+
+	driver "github.com/go-sql-driver/mysql"
 
 	"github.com/waybill-go/waybill/internal/test/services"
 	"github.com/waybill-go/waybill/store"
@@ -53,4 +59,60 @@ func TestOneConnectionToAnOldPrimaryReplacesAll(t *testing.T) {
 			})
 		}
 	}
+}
+
+// tlsOffer changes the server's greeting, and notes whether the client then asks for TLS.
+type tlsOffer struct {
+	net.Conn
+	offers, hasGreeted, hasAnswered bool
+	asked                           *atomic.Bool
+}
+
+const tlsBit = 0x08 // in the second byte of the capabilities
+
+func (c *tlsOffer) Read(packet []byte) (int, error) {
+	n, err := c.Conn.Read(packet)
+	if !c.hasGreeted && err == nil {
+		at := 5 + bytes.IndexByte(packet[5:n], 0) + 15
+		if packet[at] &^= tlsBit; c.offers {
+			packet[at] |= tlsBit
+		}
+	}
+	c.hasGreeted = true
+	return n, err
+}
+
+func (c *tlsOffer) Write(packet []byte) (int, error) {
+	if !c.hasAnswered && packet[5]&tlsBit != 0 {
+		c.asked.Store(true)
+		return 0, net.ErrClosed
+	}
+	c.hasAnswered = true
+	return c.Conn.Write(packet)
+}
+
+func TestEachConnectionPrefersTLS(t *testing.T) {
+	t.Parallel()
+	inShop(t, "after one without it", func(s *shop) {
+		var offers, asked atomic.Bool
+		st, err := mysql.Open(s.ctx, s.url, shopReceivers(), mysql.Options{Configure: func(config *driver.Config) error {
+			config.DialFunc = (&net.Dialer{}).DialContext
+			err := services.MySQLDialer(s.T)(config)
+			dial := config.DialFunc
+			config.TLS, config.AllowFallbackToPlaintext = &tls.Config{}, true
+			config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := dial(ctx, network, address)
+				return &tlsOffer{Conn: conn, offers: offers.Load(), asked: &asked}, err
+			}
+			return err
+		}})
+		s.must(err)
+		defer st.Close()
+		s.must(st.Transaction(s.ctx, "", func(context.Context, any, store.Store) error {
+			offers.Store(true)
+			_ = st.Transaction(s.ctx, "", func(context.Context, any, store.Store) error { return nil }) // needs a new connection
+			return nil
+		}))
+		s.equal("the client has asked for TLS", asked.Load(), true)
+	})
 }

@@ -67,23 +67,14 @@ SET autocommit = 1, completion_type = 0, sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE
     /*M! , max_statement_time = %[3]d, in_predicate_conversion_threshold = 0 */`
 
 func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration, maxConns int) (*pools, error) {
+	if _, err := mysql.NewConnector(config); err != nil { // checks what Configure has set
+		return nil, err
+	}
 	limit := cmp.Or(maxConns, defaultConns)
 	own := config.Clone()
 	own.MultiStatements, own.ClientFoundRows, own.RejectReadOnly = true, true, false
-	ownConns, err := mysql.NewConnector(own)
-	if err != nil {
-		return nil, err
-	}
 	patient := own.Clone()
 	patient.ReadTimeout, patient.WriteTimeout, patient.CheckConnLiveness = 0, 0, true
-	patientConns, err := mysql.NewConnector(patient)
-	if err != nil {
-		return nil, err
-	}
-	programsConns, err := mysql.NewConnector(config)
-	if err != nil {
-		return nil, err
-	}
 	p := &pools{config: config, registry: reg, timeout: timeout, open: make(chan struct{}, limit-1), forSteps: make(chan int, 1)}
 	open := func(from connector, size int) *sql.DB {
 		pool := sql.OpenDB(from)
@@ -100,13 +91,13 @@ func newPools(config *mysql.Config, reg *waybill.Registry, timeout time.Duration
 		return fmt.Sprintf(ownSettingsSQL, seconds(timeout), seconds(idle), seconds(long))
 	}
 	p.forSteps <- limit - 1
-	p.steps = open(connector{ownConns, p, forSteps, settings(p.longestIdleStep())}, limit-1)
-	p.reserve = open(connector{ownConns, p, asReserve, settings(maxSetting)}, 1)
-	p.transactions = open(connector{programsConns, p, forTransactions, ""}, limit-2-max(2, limit/4))
+	p.steps = open(connector{own, p, forSteps, settings(p.longestIdleStep())}, limit-1)
+	p.reserve = open(connector{own, p, asReserve, settings(maxSetting)}, 1)
+	p.transactions = open(connector{config, p, forTransactions, ""}, limit-2-max(2, limit/4))
 	if p.runs = p.transactions; maxConns == 0 { // workers limit these: see RoomForRuns
-		p.runs = open(connector{programsConns, p, forRuns, ""}, math.MaxInt)
+		p.runs = open(connector{config, p, forRuns, ""}, math.MaxInt)
 	}
-	p.session = open(connector{patientConns, p, forSession, settings(time.Hour)}, 1) // outlasts a cut of the network
+	p.session = open(connector{patient, p, forSession, settings(time.Hour)}, 1) // outlasts a cut of the network
 	p.waiting = make(chan struct{}, p.transactions.Stats().MaxOpenConnections/2)
 	return p, nil
 }
