@@ -2,6 +2,7 @@ package declare
 
 import (
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,25 +21,41 @@ func (s *section) warn(message, name, reason string) {
 	s.log.Warn(message, "setting", name, "file", s.file.path, "line", s.line(name), "reason", reason)
 }
 
+// namedReference matches $NAME, $(NAME) and ${name}.
+var namedReference = regexp.MustCompile(`(?:^|[^\w$])\$[({]?([A-Za-z_]\w+)`)
+
 // otherReference matches variables in the forms of shells, Kubernetes, Windows and templates. It leaves out $filter of
 // OData, and most dollar signs in passwords.
-var otherReference = regexp.MustCompile(`(^|\W)(\$(env:|\()?|\{\{[ .]*)[A-Z][A-Z0-9_]+\b|%[A-Z_]{3,}%`)
+var otherReference = regexp.MustCompile(`(^|\W)(\$(env:|\()?|\{\{[ .]*)[A-Z][A-Z0-9_]+\b|%[A-Z_]{3,}%|\$\{[A-Za-z_]`)
 
-// warnOfOtherReferences doesn't refuse or quote the text, because it can also be a password, a template or awk's $NF.
-func (s *section) warnOfOtherReferences(name, text string) {
+// checkOtherReferences refuses a reference that stays as text, if its variable exists. Otherwise it neither refuses nor
+// quotes the text, because that can also be a password, a template or awk's $NF.
+func (s *section) checkOtherReferences(name, text string) {
+	for _, found := range namedReference.FindAllStringSubmatch(text, -1) {
+		if s.isSet(found[1]) {
+			s.fail(name, "the variable %[1]s is set, but wouldn't be inserted: %[2]s, and only as ${%[1]s}; "+
+				"to pass the name on to a program that inserts it, write $${%[1]s}", found[1], whereVariables)
+			return
+		}
+	}
 	if otherReference.MatchString(text) {
 		s.warn("a value is used as it is written", name, "write ${NAME} for a variable; "+whereVariables)
 	}
 }
 
-// upperReference matches ${NAME} and $${NAME}. It leaves out names in lower case, which are common in templates.
-var upperReference = regexp.MustCompile(`\$?\$\{[A-Z_][A-Z0-9_]*\b`)
+// isSet reports whether this process has a variable, or the section's command gets it.
+func (s *section) isSet(variable string) bool {
+	env, ok := s.fields["env"]
+	isName := func(node *yaml.Node) bool { return node.Value == variable }
+	return os.Getenv(variable) != "" || (ok && slices.ContainsFunc(env.value.Content, isName))
+}
 
-var lowerReference = regexp.MustCompile(`\$\{[A-Z0-9_]*[a-z]`)
+// upperReference matches ${NAME} and the start of $${name}. It leaves out ${name}, which is common in templates.
+var upperReference = regexp.MustCompile(`\$\$\{[A-Za-z_]|\$\{[A-Z_][A-Z0-9_]*\b`)
 
 // literal returns the value of a field in which variables aren't inserted. It refuses one, which would be taken for text.
 func (s *section) literal(name, text string) string {
-	s.warnOfOtherReferences(name, lowerReference.ReplaceAllLiteralString(text, " $NAME "))
+	s.checkOtherReferences(name, upperReference.ReplaceAllLiteralString(text, " "))
 	return upperReference.ReplaceAllStringFunc(text, func(found string) string {
 		if !strings.HasPrefix(found, "$$") {
 			remedy := "write the value itself"
@@ -53,9 +70,9 @@ func (s *section) literal(name, text string) string {
 
 const (
 	shellOptions = `(?: [-+][A-Za-z]*[oO] \w+| [-+]\S*)*`
-	shellCall    = `(?:a|r?ba|da|t?c|k|mk|z|fi|pw)?sh` + shellOptions + ` -[A-Za-z]*c[A-Za-z]*(?:o \w+)?` + shellOptions
-	suOptions    = `(?: (?:-[sgG]|--shell|--group) \S+| -\S+)*`
-	suCall       = `(?:su|runuser)` + suOptions + `(?: -)?(?: \w\S*)?` + suOptions + ` (?:-[a-z]*c|--command)`
+	shellCall    = `(?:a|r?ba|da|t?c|k|mk|z|fi|pw)?sh` + shellOptions + ` -(?:[A-Za-z]*c[A-Za-z]*(?:o \w+)?|Command)` + shellOptions
+	suOptions    = `(?: (?:-[sgGw]|--shell|--group) \S+| -(?:[^-u ]\S*|-[^u ]\S*)?)*` // after -u or --, a program follows
+	suCall       = `(?:su|runuser)` + suOptions + `(?: \w\S*)?` + suOptions + ` (?:-[a-z]*c|--command)`
 	flockCall    = `flock(?: -\S+| [\d.]+)* \S+ (?:-c|--command)`
 )
 
