@@ -5,5 +5,7 @@ package stored
 const EndpointError = "customer's endpoint: "
 
 // NotSent ends the error of a delivery that package webhooks has cancelled without a request. A retry of the endpoint's
-// deliveries includes it.
-const NotSent = "not sent: the endpoint is deleted or disabled"
+// deliveries includes it, unless an operator has dismissed it.
+const NotSent = "not sent: " + Disabled
+
+const Disabled = "the endpoint is deleted or disabled"
