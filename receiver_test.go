@@ -193,3 +193,21 @@ func TestSubscribeRefusesEventsThatGetNoPlaceholders(t *testing.T) {
 		}
 	}
 }
+
+func TestOnEachRefusesADeliveryFromBeforeItsTargets(t *testing.T) {
+	t.Parallel()
+	type pushed struct{ User int }
+	reg, runs := waybill.NewRegistry("shop"), 0
+	waybill.Declare[pushed](reg, "pushed")
+	waybill.OnEach(reg, "push", func(context.Context, pushed) ([]waybill.Target, error) { return nil, nil },
+		func(context.Context, pushed, string) error { runs++; return nil })
+	d := &waybill.Delivery{Event: &waybill.Event{Name: "pushed", Version: 1, Payload: []byte(`{"User":1}`)}}
+	err := reg.Receiver("push").Run(t.Context(), d)
+	if runs != 0 || err == nil || waybill.IsPermanent(err) || !strings.Contains(err.Error(), "--new-targets") {
+		t.Errorf("without a target, it ran %d times and returned %v", runs, err)
+	}
+	d.Target = "phone"
+	if err := reg.Receiver("push").Run(t.Context(), d); runs != 1 || err != nil {
+		t.Errorf("with a target, it ran %d times and returned %v", runs, err)
+	}
+}

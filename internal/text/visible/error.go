@@ -47,6 +47,7 @@ var phrases = `(?:` + strings.Join([]string{
 	`skip retry for the task`, `a worker of its lane does not declare the receiver`,
 	`receiver \S+ is not declared for event \S+`, `\S+ has no receiver in this service, and no subscriber`,
 	`\S+ only went to \S+, through "\*": if that has dealt with the failure, don't retry it, and add the name to its events`,
+	`the delivery is from before the receiver had targets`, `replay its event with --new-targets [a-z ,]+ this delivery`,
 	`the database's answer did not reach the worker`, `waiting for another release`,
 	`the lease of ` + duration + ` ended before the run could start: declare a longer one`,
 	`\d+ runs ended without an outcome: the receiver may crash its worker`,
