@@ -3,13 +3,10 @@ package cli
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/spf13/cobra"
@@ -26,7 +23,7 @@ const (
 	generatedEnd      = "<!-- End of the generated part. -->\n"
 )
 
-// The page lists all commands with all their flags.
+// The page lists all commands, and the flags that configure a process. It leaves the other flags to --help.
 func TestConfigurationPage(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(configurationPage)
@@ -48,34 +45,37 @@ func TestConfigurationPage(t *testing.T) {
 	}
 }
 
-// commandReference returns the generated part of the page. Each command has a row, which names the flags that it
-// shares. A command with flags of its own also has a section.
+// processes are the commands that keep running, whose flags are a part of a deployment's configuration.
+var processes = []string{"run", "relay", "worker", "ui"}
+
+// commandReference returns the generated part of the page.
 func commandReference(root *cobra.Command) string {
-	commands := visibleCommands(root)
-	shared := sharedFlags(commands)
-	var rows, sections strings.Builder
-	for _, cmd := range commands {
-		var names []string
-		var own string
-		for _, doc := range flagDocs(cmd.Flags()) {
-			if slices.Contains(shared, doc) {
-				names = append(names, "`--"+doc.name+"`")
-			} else {
-				own += wrapProse("- "+doc.title()+": "+doc.meaning, "  ")
-			}
-		}
+	var commands, global, own strings.Builder
+	var docs []flagDoc
+	users := map[flagDoc][]string{}
+	for _, cmd := range visibleCommands(root) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "bridge ")
-		if own != "" {
-			name = fmt.Sprintf("[%s](#%s)", name, strings.ReplaceAll(cmd.CommandPath(), " ", "-"))
-			fmt.Fprintf(&sections, "\n### %s\n\n%s", cmd.CommandPath(), own)
+		fmt.Fprintf(&commands, "| %s | %s |\n", name, cmd.Short)
+		if !slices.Contains(processes, name) {
+			continue
 		}
-		fmt.Fprintf(&rows, "| %s | %s | %s |\n", name, cmd.Short, strings.Join(names, ", "))
+		for _, doc := range flagDocs(cmd.Flags()) {
+			if users[doc] == nil {
+				docs = append(docs, doc)
+			}
+			users[doc] = append(users[doc], name)
+		}
 	}
-	return "\n## Commands\n\nIf a command has flags of its own, its name links to them.\n\n" +
-		"| command | purpose | [shared flags](#shared-flags) |\n|---|---|---|\n" + rows.String() +
-		"\n## Flags of all commands\n\n" + flagTable(flagDocs(root.PersistentFlags())) +
-		"\n## Shared flags\n\n" + flagTable(shared) +
-		"\n## Flags of one command\n" + sections.String() + "\n"
+	for _, doc := range flagDocs(root.PersistentFlags()) {
+		fmt.Fprintf(&global, "| %s | %s |\n", doc.title(), doc.meaning)
+	}
+	slices.SortStableFunc(docs, func(a, b flagDoc) int { return strings.Compare(a.name, b.name) })
+	for _, doc := range docs {
+		fmt.Fprintf(&own, "| %s | %s | %s |\n", doc.title(), strings.Join(users[doc], ", "), doc.meaning)
+	}
+	return "\n## Commands\n\n| command | purpose |\n|---|---|\n" + commands.String() +
+		"\n## Flags of all commands\n\n| flag, variable | meaning |\n|---|---|\n" + global.String() +
+		"\n## Flags of processes\n\n| flag, variable | commands | meaning |\n|---|---|---|\n" + own.String() + "\n"
 }
 
 func visibleCommands(parent *cobra.Command) (all []*cobra.Command) {
@@ -92,13 +92,6 @@ type flagDoc struct{ name, variables, meaning string }
 
 func (d flagDoc) title() string { return "`--" + d.name + "`" + d.variables }
 
-// The help of --dry-run, --limit and --yes names what each command changes. The page omits that, so they appear once.
-// It also omits the examples of --since, because its section on values has them.
-var (
-	dryRunCount   = regexp.MustCompile(`print how many \w+ would be changed`)
-	changedThings = regexp.MustCompile(`(change at most N|more than 100) (?:deliveries|events|rows)`)
-)
-
 func flagDocs(flags *pflag.FlagSet) (docs []flagDoc) {
 	flags.VisitAll(func(flag *pflag.Flag) {
 		if flag.Name == "help" || flag.Hidden {
@@ -110,55 +103,13 @@ func flagDocs(flags *pflag.FlagSet) (docs []flagDoc) {
 			doc.variables += ", `" + name + "`"
 			doc.meaning = strings.ReplaceAll(doc.meaning, " [$"+name+"]", "")
 		}
-		doc.meaning = dryRunCount.ReplaceAllString(doc.meaning, "print what would happen")
-		doc.meaning = changedThings.ReplaceAllString(doc.meaning, "$1 items")
-		doc.meaning = strings.Replace(doc.meaning, ", as in 90m, 2d or 06:33 (UTC)", "", 1)
 		standard := strings.Trim(flag.DefValue, "[]")
 		if !strings.Contains(doc.meaning, " (default ") && !slices.Contains([]string{"", "0", "0s", "false"}, standard) {
 			doc.meaning += " (default " + standard + ")"
 		}
 		doc.meaning = strings.Replace(doc.meaning, " (default ", " (default: ", 1)
+		doc.meaning = strings.ReplaceAll(doc.meaning, "|", `\|`)
 		docs = append(docs, doc)
 	})
 	return docs
-}
-
-// sharedFlags returns the flags that are equal in several commands. If a name has several meanings, only the most
-// common one is shared, so that each name has one row.
-func sharedFlags(commands []*cobra.Command) (shared []flagDoc) {
-	uses, common := map[flagDoc]int{}, map[string]flagDoc{}
-	for _, cmd := range commands {
-		for _, doc := range flagDocs(cmd.Flags()) {
-			uses[doc]++
-			if uses[doc] > max(1, uses[common[doc.name]]) {
-				common[doc.name] = doc
-			}
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(common)) {
-		shared = append(shared, common[name])
-	}
-	return shared
-}
-
-func flagTable(docs []flagDoc) string {
-	table := "| flag, variable | meaning |\n|---|---|\n"
-	for _, doc := range docs {
-		table += fmt.Sprintf("| %s | %s |\n", doc.title(), strings.ReplaceAll(doc.meaning, "|", `\|`))
-	}
-	return table
-}
-
-// wrapProse returns lines of at most 120 characters. All but the first begin with indent.
-func wrapProse(text, indent string) (lines string) {
-	words := strings.Fields(text)
-	line := words[0]
-	for _, word := range words[1:] {
-		if utf8.RuneCountInString(line+" "+word) > 120 {
-			lines, line = lines+line+"\n", indent+word
-		} else {
-			line += " " + word
-		}
-	}
-	return lines + line + "\n"
 }
