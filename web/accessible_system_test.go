@@ -34,7 +34,7 @@ var (
 )
 
 // inDocs has the heights of the screenshots in docs/operate/dashboard.md. The flag -update writes them.
-var inDocs = map[string]int{"overview": 1356, "deliveries": 800, "delivery": 760, "receiver": 1356, "queue": 2150}
+var inDocs = map[string]int{"overview": 1500, "deliveries": 800, "delivery": 760, "receiver": 1550, "queue": 2150}
 
 func save(t *testing.T, path string, page *browser.Page) {
 	t.Helper()
