@@ -16,6 +16,7 @@
 #   ./record.sh format9 cfb68188 format2/main.go format9/outcomes.go
 #   ./record.sh format10 ff3a025f format2/main.go format10/keys.go
 #   ./record.sh format11 8632ceaf format11/main.go format11/declarations.go
+#   ./record.sh format12 2528e812 format11/main.go format12/marks.go
 #
 # With format2/mysql.go, it records only MySQL, and needs the client mariadb.
 #
@@ -25,6 +26,7 @@
 #   ./record.sh format9 cfb68188 format2/main.go format2/mysql.go format9/outcomes.go
 #   ./record.sh format10 ff3a025f format2/main.go format2/mysql.go format10/keys.go
 #   ./record.sh format11 8632ceaf format11/main.go format2/mysql.go format11/declarations.go
+#   ./record.sh format12 2528e812 format11/main.go format2/mysql.go format12/marks.go
 set -euo pipefail
 folder=$(cd "$(dirname "${BASH_SOURCE[0]}")/$1" && pwd)
 tree=$(mktemp -d)
