@@ -148,6 +148,19 @@ func TestSharedRateIsDividedAmongThoseWithWork(t *testing.T) {
 	}
 }
 
+// A relay comes late if cron starts it, or if its lane is paused or full of long jobs.
+func TestMemberThatComesLateGetsARunAndHoldsUpNobody(t *testing.T) {
+	ten := waybill.Limit{Rate: 10, Per: time.Minute, Burst: 10}
+	onEachStore(t, threeWith(waybill.Flow{Limit: ten}).registry(), func(b *testBundle) {
+		b.fireFor("a", "", 80)
+		b.fireFor("b", "", 20)
+		b.play(3, "a b")
+		for range 3 {
+			b.plays(1, "a b", runs{"a": 9, "b": 1})
+		}
+	})
+}
+
 func TestRowsOverASharedRateStayPending(t *testing.T) {
 	onEachStore(t, threeWith(waybill.Flow{Limit: eachMinute}).registry(), func(b *testBundle) {
 		b.fireFor("a", "", 500)
