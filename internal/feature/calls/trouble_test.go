@@ -299,6 +299,34 @@ func TestTheStatusDoesNotBlameThrottlingForErrors(t *testing.T) {
 	})
 }
 
+func TestABacklogFromBeforeOnManyNeverMixesKeys(t *testing.T) {
+	t.Parallel()
+	stores.Each(t, func(t *testing.T, db *stores.Database) {
+		before := waybill.NewRegistry("shop")
+		waybill.Declare[change](before, "change")
+		waybill.On(before, "index", func(context.Context, change) error { return nil })
+		var events []any
+		for i := range 30 {
+			key := string("xy"[i%2])
+			events = append(events, change{Name: key, Key: key})
+		}
+		must(db.Open(before).FireAll(t.Context(), events...))
+
+		b := setup(t, db, waybill.Options{Flow: &waybill.Flow{Key: byKey}}, func(_ context.Context, names string, _ int) error {
+			if strings.Contains(names, "x") && strings.Contains(names, "y") {
+				t.Errorf("a call has both keys: %s", names)
+			}
+			time.Sleep(time.Second)
+			return nil
+		})
+		b.start(bridge.Options{Slots: 2})
+		time.Sleep(20 * time.Second) // enough for two slots, but not for one
+		if n := db.Count("history WHERE outcome = 'succeeded'"); n != 30 {
+			t.Errorf("%d of 30 deliveries have succeeded", n)
+		}
+	}, stores.Options{Shared: true})
+}
+
 // The deploy that brings OnMany interrupts runs, and an operator may retry old failures afterwards.
 func TestADeliveryThatHasRunKeepsItsIdempotencyKey(t *testing.T) {
 	t.Parallel()
