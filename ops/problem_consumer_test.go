@@ -279,6 +279,19 @@ func TestHangingReceiverGetsALimit(t *testing.T) {
 	})
 }
 
+// The hanging receiver doesn't have a backlog and hasn't failed, so it has no problem of its own.
+func TestWorkBehindHangingRunsIsReportedAsLate(t *testing.T) {
+	t.Parallel()
+	teamTest(t, "in a program's own consumer", endsAfter(time.Hour, nil), waybill.Options{Timeout: time.Hour}, func(m *team) {
+		m.startAll()
+		m.send("crm", 10)
+		time.Sleep(10 * time.Second)
+		m.send("mail", 1)
+		time.Sleep(5*time.Minute + 5*time.Second)
+		m.watch(70*time.Second, contains, "mail is late", "`bridge --namespace waybill running`")
+	})
+}
+
 func TestLongRunsThatDoNoHarmGetNoLimit(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
