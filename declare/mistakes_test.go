@@ -66,7 +66,7 @@ r.yaml:24: receiver "four": exec.command: item 3 is not a single value
 r.yaml:25: receiver "four": exec.permanent_exit: none is not an exit code of a failure: use 1 to 255
 r.yaml:26: receiver "five": http: this field is missing: give a URL, or a command in exec
 r.yaml:28: receiver "five": ecec: unknown field: use one of key, event, lane, delay, lease, timeout, max_attempts, backoff, give_up_after, expires_after, subscribe, on_failure, flow, http, exec, renamed_from
-r.yaml:30: lane "Not A Lane": lane "Not A Lane": use at most 100 lower-case letters and digits, with single - or _ between them
+r.yaml:30: lane "Not A Lane": use at most 100 lower-case letters and digits, with single - or _ between them
 r.yaml:31: lane "mail": in_relay: maybe: write true or false
 r.yaml:31: lane "mail": queue_leese: unknown field: use one of queue, queue_lease, in_relay
 r.yaml:32: lanes: none: this field has no value: add one, or remove the field
