@@ -39,7 +39,7 @@ func (s *section) checkOtherReferences(name, text string) {
 		}
 	}
 	if otherReference.MatchString(text) {
-		s.warn("a value is used as it is written", name, "write ${NAME} for a variable; "+whereVariables)
+		s.warn("a value is used as it is written", name, whereVariables+", where you write ${NAME}")
 	}
 }
 
