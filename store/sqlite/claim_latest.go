@@ -5,7 +5,6 @@ import (
 	"github.com/waybill-go/waybill/internal/flow/turns"
 	"github.com/waybill-go/waybill/internal/storage/sqldb"
 	"github.com/waybill-go/waybill/internal/storage/sqldb/named"
-	"github.com/waybill-go/waybill/internal/storage/sqldb/scan"
 )
 
 // This file has the statements of a claim in turns that only waybill.Flow.Latest needs.
@@ -15,17 +14,20 @@ INSERT INTO waybill_history (delivery_id, event_id, receiver, target, target_dig
        max_attempts, due_at, claimed_by, claimed_at, ended_at, answer, unique_key_1, unique_key_2)
 SELECT id, event_id, receiver, target, target_digest, 'cancelled', attempts, starts, max_attempts,
        due_at, claimed_by, claimed_at, @now, @answer, unique_key_1, unique_key_2
-  FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids))`
+  FROM waybill_delivery WHERE id = @id`
 
-const deleteReplacedSQL = `DELETE FROM waybill_delivery WHERE id IN (SELECT value FROM json_each(@ids)) RETURNING id`
+const deleteReplacedSQL = `DELETE FROM waybill_delivery WHERE id = @id`
 
 const dueEarlierSQL = `UPDATE waybill_delivery SET due_at = min(due_at, @due_at) WHERE id = @id`
 
 func (t *turnTables) Replace(replacements []turns.Replacement) (replaced []int64, err error) {
 	for _, r := range replacements {
-		old := named.Args{"ids": jsonArray(r.Old)}
-		t.do(recordReplacedSQL, old, named.Args{"now": t.now, "answer": stored.ReplacedAnswer(r.By)})
-		readInto(t, &replaced, scan.One, deleteReplacedSQL, old)
+		for _, id := range r.Old {
+			t.do(recordReplacedSQL, named.Args{"id": id, "now": t.now, "answer": stored.ReplacedAnswer(r.By)})
+			if t.do(deleteReplacedSQL, named.Args{"id": id}) {
+				replaced = append(replaced, id)
+			}
+		}
 		if !r.DueAt.IsZero() {
 			t.do(dueEarlierSQL, named.Args{"id": r.By, "due_at": r.DueAt.UnixMicro()})
 		}
