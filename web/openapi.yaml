@@ -516,6 +516,16 @@ components:
                   type: number
               runs:
                   type: integer
+      advice.Period:
+          type: object
+          required: [from, to]
+          properties:
+              from:
+                  type: string
+                  format: date-time
+              to:
+                  type: string
+                  format: date-time
       advice.Receiver:
           type: object
           required: [longest_run_seconds, receiver, runs]
@@ -552,6 +562,11 @@ components:
                   type: number
               long_wait_seconds:
                   type: number
+              periods:
+                  description: missing if a file has no dates
+                  type: array
+                  items:
+                      $ref: '#/components/schemas/advice.Period'
               retries:
                   description: including the runs after a deferral
                   type: integer
@@ -582,6 +597,9 @@ components:
               workers_needed:
                   description: of today's size; missing if no number meets the goal
                   type: integer
+              worst_at:
+                  type: string
+                  format: date-time
               worst_wait_seconds:
                   type: number
       advice.Report:

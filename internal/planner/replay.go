@@ -29,20 +29,22 @@ type Replay struct {
 	Workers     int `json:"workers_needed,omitempty"`   // of today's size; missing if no number meets the goal
 	WorkerSlots int `json:"slots_per_worker,omitempty"` // the size of those workers
 
-	Slots     int     `json:"slots"` // that the following waits are for: the given, the running or the needed ones
-	UsualWait float64 `json:"usual_wait_seconds"`
-	LongWait  float64 `json:"long_wait_seconds"`
-	WorstWait float64 `json:"worst_wait_seconds"`
-	LimitWait float64 `json:"limit_wait_seconds"` // the long wait for order and limits alone
+	Slots     int       `json:"slots"` // that the following waits are for: the given, the running or the needed ones
+	UsualWait float64   `json:"usual_wait_seconds"`
+	LongWait  float64   `json:"long_wait_seconds"`
+	WorstWait float64   `json:"worst_wait_seconds"`
+	WorstAt   time.Time `json:"worst_at,omitzero"`
+	LimitWait float64   `json:"limit_wait_seconds"` // the long wait for order and limits alone
 
 	Today *Today `json:"today,omitempty"` // missing for a file
 
-	Deliveries int     `json:"deliveries"` // including the waiting and the expired ones
-	Waiting    int     `json:"waiting"`
-	Expired    int     `json:"expired"`
-	Retries    int     `json:"retries"` // including the runs after a deferral
-	Arrivals   float64 `json:"arrivals_per_second"`
-	Sampled    bool    `json:"sampled"` // only the busiest periods were read
+	Deliveries int      `json:"deliveries"` // including the waiting and the expired ones
+	Waiting    int      `json:"waiting"`
+	Expired    int      `json:"expired"`
+	Retries    int      `json:"retries"` // including the runs after a deferral
+	Arrivals   float64  `json:"arrivals_per_second"`
+	Sampled    bool     `json:"sampled"`           // only the busiest periods were read
+	Periods    []Period `json:"periods,omitempty"` // missing if a file has no dates
 
 	question Question
 	trace    *replay.Trace
@@ -50,6 +52,12 @@ type Replay struct {
 	other    *Replay // of trace.Other
 	worstAt  float64
 	limited  replay.Receiver
+}
+
+// Period is a time that was replayed.
+type Period struct {
+	From time.Time `json:"from"`
+	To   time.Time `json:"to"`
 }
 
 // Today compares a lane's real wait with a replay for the slots that are running, without growth.
@@ -90,6 +98,14 @@ func newReplay(q Question, trace *replay.Trace, growth float64, running Workers)
 	p.Slots = cmp.Or(q.Load.Workers, p.Needed, p.Useful, mostSlots)
 	waits := p.demand.Waits(q.replayed(p.Slots), share)
 	p.UsualWait, p.LongWait, p.WorstWait, p.worstAt = waits.Median, waits.Long, waits.Worst, waits.WorstAt
+	if !trace.Start.IsZero() {
+		for _, period := range trace.Periods {
+			p.Periods = append(p.Periods, Period{trace.At(period.From), trace.At(period.To)})
+		}
+		if p.WorstWait > 0 {
+			p.WorstAt = trace.At(p.worstAt)
+		}
+	}
 	if trace.Lane != "" {
 		p.Today = p.compare(running)
 	}
