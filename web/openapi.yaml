@@ -1739,6 +1739,9 @@ components:
               error:
                   description: why one of them fails to
                   type: string
+              event:
+                  description: Event is the name of the event that it has fired last, or TaskType the type of its Asynq task. Only a running relay knows them.
+                  type: string
               keys:
                   $ref: '#/components/schemas/ops.ScheduleKeys'
                   description: Keys is set for a schedule from waybill.EveryKey. That doesn't have a Spec, and Next is the first of all keys. Last is the latest among its first 10,000 keys, and a status leaves it out.
@@ -1770,6 +1773,8 @@ components:
                   type: string
               state:
                   description: State is active, paused, failing or undeclared. Failing means the problem schedule_failing.
+                  type: string
+              task_type:
                   type: string
       ops.ScheduleKey:
           type: object
@@ -2413,6 +2418,15 @@ components:
                   additionalProperties:
                       type: string
               schedule_errors:
+                  type: object
+                  additionalProperties:
+                      type: string
+              schedule_events:
+                  description: ScheduleEvents has the name of the event that each of Schedules has fired last, and ScheduleTasks the type of its Asynq task.
+                  type: object
+                  additionalProperties:
+                      type: string
+              schedule_tasks:
                   type: object
                   additionalProperties:
                       type: string

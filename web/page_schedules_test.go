@@ -145,7 +145,7 @@ func TestAScheduleLeadsToItsRuns(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		b.lacks(b.get("rita", "schedules"), "Show runs")
 		time.Sleep(time.Minute)
-		b.shows(b.get("rita", "schedules"), 200, "Show runs")
+		b.shows(b.get("rita", "schedules"), 200, "report.due Show runs")
 		end()
 		b.work()
 		time.Sleep(15 * time.Second)

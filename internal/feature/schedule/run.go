@@ -129,6 +129,9 @@ func (r *Runner) follow(ctx context.Context, e *entry) {
 		}
 		failures = 0
 		e.slots = r.working
+		if !isOthers(r.store, e.Name) {
+			e.recallFired(ctx)
+		}
 		e.sleepUntil(ctx, again)
 	}
 }
