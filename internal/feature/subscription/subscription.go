@@ -55,7 +55,6 @@ var (
 type Planner struct {
 	store       store.Store
 	table       Table
-	log         *slog.Logger
 	planned     clock.Signal
 	subscribers map[string]*subscriber // by key
 	// Planning leaves most connections to deliveries. With two slots, one slow subscriber delays no other.
@@ -78,7 +77,6 @@ func New(st store.Store, lane string, log *slog.Logger, planned clock.Signal) *P
 	p := &Planner{
 		store:       st,
 		table:       TableOf(st),
-		log:         log,
 		planned:     planned,
 		subscribers: map[string]*subscriber{},
 		slots:       make(chan struct{}, 2),
