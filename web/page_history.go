@@ -129,31 +129,6 @@ func (c *chart) gaps() []plot.Area {
 	return []plot.Area{area}
 }
 
-// curve returns the paths of the small chart in the row of a receiver, for a box of 100 by 100. It leaves out the current
-// minute.
-func curve(hour []console.Minute) (all []struct{ Name, Path string }) {
-	succeeded, arrived := series{Line: plot.Line{Name: "succeeded"}}, series{Line: plot.Line{Name: "arrived"}}
-	for _, minute := range hour[:len(hour)-1] {
-		succeeded.add(float64(minute.Done))
-		arrived.add(float64(minute.In))
-	}
-	top := max(1, highest(succeeded, arrived))
-	for _, s := range []series{succeeded, arrived} {
-		path := ""
-		for i, point := range s.Points {
-			at := fmt.Sprintf("%.2f,%.1f", 100*point.X/float64(len(s.Points)-1), 100-100*point.Y/top)
-			if hour[i].Unknown {
-				continue
-			} else if i == 0 || hour[i-1].Unknown {
-				path += "M" + at
-			}
-			path += "L" + at
-		}
-		all = append(all, struct{ Name, Path string }{s.Name, path})
-	}
-	return all
-}
-
 func perMinute(count int64, minutes int) float64 {
 	if minutes == 0 {
 		return math.NaN()

@@ -120,10 +120,6 @@ func TestLinesHaveGapsAndNoDropAtTheEnd(t *testing.T) {
 	if got := fmt.Sprint(rates.Areas[0].Lower); got != "[{1 0} {1 +Inf} {3 +Inf} {3 0}]" {
 		t.Errorf("the gaps are %s, want one in the middle", got)
 	}
-	row := curve([]console.Minute{{Done: 4}, {Unknown: true}, {Done: 4}, {Done: 1}})
-	if got, want := row[0].Path, "M0.00,0.0L0.00,0.0M100.00,0.0L100.00,0.0"; got != want {
-		t.Errorf("the line in the row of a receiver is %s, want %s", got, want)
-	}
 }
 
 func TestAReceiverChartsItsRunTimeAndWait(t *testing.T) {

@@ -80,7 +80,6 @@ var functions = template.FuncMap{
 	"exact":    func(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) },
 	"hidden":   hiddenFields,
 	"checked":  func(text string) bool { yes, _ := parse.Bool(text); return yes }, // the page can be about a bad value
-	"curve":    curve,
 	"gauge":    newGauge,
 	"remedies": remedies,
 	"length":   planner.Length,
