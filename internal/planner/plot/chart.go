@@ -68,7 +68,7 @@ type Area struct {
 // Point is a point in the units of the axes.
 type Point struct{ X, Y float64 }
 
-// Mark is a vertical line with a label.
+// Mark is a vertical line. The legend has its label, so the marks of a chart need different colours.
 type Mark struct {
 	X     float64
 	Label string
@@ -130,22 +130,16 @@ func (c Chart) draw(on *svg, x, y float64) float64 {
 	for i, panel := range c.Panels {
 		on.text(x, y+plain, panel.Label, style{size: small, color: quiet})
 		f.top, f.height, f.yMax = y+row+12, cmp.Or(panel.Height, panelHeight), panel.Max
-		if i == 0 {
-			f.top += 10 // for the labels of the marks
-		}
 		panel.draw(on, f)
 		for _, mark := range c.Marks {
 			at := f.at(Point{X: mark.X}).X
-			on.line([]Point{{at, f.top - 8}, {at, f.bottom()}}, mark.Color, 1.25, "")
-		}
-		if i == 0 {
-			c.labelMarks(on, f, x)
+			on.line([]Point{{at, f.top}, {at, f.bottom()}}, mark.Color, 1.25, "")
 		}
 		y = f.bottom()
 		if i == len(c.Panels)-1 {
 			y = c.axis(on, f)
 		}
-		y = panel.legend(on, x, y+row, x+c.Width)
+		y = panel.legend(on, c.Marks, x, y+row, x+c.Width)
 		if i < len(c.Panels)-1 {
 			y += row
 		}
@@ -169,31 +163,6 @@ func (c Chart) axis(on *svg, f frame) float64 {
 	}
 	on.text((f.left+f.right)/2, y+36, c.XLabel, style{size: small, color: quiet, anchor: "middle"})
 	return y + 38
-}
-
-// labelMarks writes each label above its mark. Labels that would overlap move aside, or else down into the panel.
-func (c Chart) labelMarks(on *svg, f frame, x float64) {
-	marks := slices.SortedStableFunc(slices.Values(c.Marks), func(a, b Mark) int { return cmp.Compare(a.X, b.X) })
-	free := slices.Repeat([]float64{x}, len(marks)) // where the last label of each row ends
-	width := func(mark Mark) float64 { return 1.2*textWidth(mark.Label, small) + 8 }
-	for i, mark := range marks {
-		at, wide := f.at(Point{X: mark.X}).X, width(mark)
-		from := at - wide/2
-		if i+1 < len(marks) { // leave room for the next label
-			next := marks[i+1]
-			from = max(at-wide, min(from, min(f.at(Point{X: next.X}).X, x+c.Width-width(next))-wide))
-		}
-		last := x + c.Width - wide
-		from = max(x, min(from, last))
-		level := max(0, slices.IndexFunc(free, func(end float64) bool { return end <= max(x, min(at, last))+0.5 }))
-		from = max(from, free[level])
-		free[level] = from + wide
-		y := f.top - 12 + row*float64(level)
-		if level > 0 {
-			on.rect(from, y-13, wide, 18, paper)
-		}
-		on.text(from+wide/2, y, mark.Label, style{size: small, color: mark.Color, bold: true, anchor: "middle"})
-	}
 }
 
 // draw draws the grid, the y axis and the data.
@@ -239,8 +208,8 @@ func (p Panel) draw(on *svg, f frame) {
 	}
 }
 
-// legend names the lines and areas in as many rows as they need, and returns its lower end.
-func (p Panel) legend(on *svg, left, y, right float64) float64 {
+// legend names the lines, areas and marks in as many rows as they need, and returns its lower end.
+func (p Panel) legend(on *svg, marks []Mark, left, y, right float64) float64 {
 	x := left
 	entry := func(name string, key func()) {
 		wide := 26 + textWidth(name, small)
@@ -258,6 +227,9 @@ func (p Panel) legend(on *svg, left, y, right float64) float64 {
 		entry(area.Name, func() {
 			on.polygon([]Point{{x, y - 10}, {x + 20, y - 10}, {x + 20, y + 2}, {x, y + 2}}, area.Color, area.Opacity)
 		})
+	}
+	for _, mark := range marks {
+		entry(mark.Label, func() { on.line([]Point{{x + 18, y - 11}, {x + 18, y + 3}}, mark.Color, 2.25, "") })
 	}
 	return y + 6
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"io"
 	"math"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -59,7 +57,7 @@ func TestSVG(t *testing.T) {
 		}
 	}
 	// The grids, ticks, marks, legends and curves.
-	if want := 6 + 3 + 11 + 6 + 3 + 4; lines != want {
+	if want := 6 + 3 + 11 + 6 + 9 + 4; lines != want {
 		t.Errorf("%d lines, want %d", lines, want)
 	}
 }
@@ -71,28 +69,6 @@ func TestWidth(t *testing.T) {
 	chart.Width = 440
 	if svg := chart.SVG(); !strings.Contains(svg, `<svg xmlns="http://www.w3.org/2000/svg" width="440"`) || strings.Count(svg, "of a burst") != 1 {
 		t.Errorf("a chart of 440 pixels: %.300s", svg)
-	}
-}
-
-func TestLabelsOfMarksDoNotOverlap(t *testing.T) {
-	t.Parallel()
-	label := regexp.MustCompile(`<text x="([\d.]+)" y="([\d.]+)"[^>]*bold[^>]*>([^<]+)`)
-	for _, at := range [][3]float64{{0, 1, 2}, {50, 50, 50}, {98, 99, 100}, {5, 50, 95}, {70, 10, 72}} {
-		chart := sample()
-		chart.Width = 342
-		chart.Marks = []Mark{{X: at[0], Label: "Today: 1,000"}, {X: at[1], Label: "Planned: 20"}, {X: at[2], Label: "Recommended: 64"}}
-		found, taken := label.FindAllStringSubmatch(chart.SVG(), -1), map[string]float64{}
-		for _, match := range found {
-			x, _ := strconv.ParseFloat(match[1], 64)
-			half := textWidth(match[3], small) / 2
-			if x-half < taken[match[2]] || x+half > chart.Width {
-				t.Errorf("marks at %v: %q overlaps another label or the edge", at, match[3])
-			}
-			taken[match[2]] = x + half
-		}
-		if len(found) != 3 {
-			t.Errorf("marks at %v: %d labels", at, len(found))
-		}
 	}
 }
 

@@ -30,10 +30,6 @@ func (s *svg) begin(x, y, w, h float64) {
 
 func (s *svg) end() { s.body.WriteString("</svg>\n") }
 
-func (s *svg) rect(x, y, w, h float64, fill string) {
-	fmt.Fprintf(&s.body, "<rect x=%q y=%q width=%q height=%q fill=%q/>\n", px(x), px(y), px(w), px(h), fill)
-}
-
 func (s *svg) line(points []Point, color string, width float64, dashes string) {
 	more := ""
 	if dashes != "" {
