@@ -11,7 +11,6 @@ import (
 	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/secrets"
-	"github.com/waybill-go/waybill/ops"
 )
 
 var actionsSection = section{
@@ -66,18 +65,4 @@ func (*actionList) Selection(a console.Action) string {
 		}
 	}
 	return strings.Join(parts, ", ")
-}
-
-// orLog is for a search such as action=retry by a user who may see payloads. It leads to the log if that has such actions,
-// unless the program's own events have that field too. The page of those then points to the log.
-func orLog(r *request, page *deliveriesPage, action string, log any) (any, error) {
-	records, _, err := console.Actions(r.Context(), r.unconcealed, action, 0)
-	if len(records) == 0 {
-		return page, err
-	}
-	if !slices.ContainsFunc(page.Events, func(e ops.EventDetails) bool { return e.Name != stored.ActionEvent }) {
-		return log, nil
-	}
-	page.Note = strings.TrimPrefix(page.Note+"; the tab Actions shows who made each "+action+", and why", "; ")
-	return page, nil
 }

@@ -177,9 +177,8 @@ func (r *request) findValue(q query, page *deliveriesPage) (any, error) {
 
 // findInPayloads lets everyone search the records of operators' actions.
 func (r *request) findInPayloads(search store.Search, page *deliveriesPage) (_ any, err error) {
-	log, mayMeanLog := redirect("actions?"+url.Values{"action": {search.Value}}.Encode()), slices.Equal(search.Path, []string{"action"})
-	if !r.User.Payloads && mayMeanLog {
-		return log, nil
+	if !r.User.Payloads && slices.Equal(search.Path, []string{"action"}) {
+		return redirect("actions?" + url.Values{"action": {search.Value}}.Encode()), nil
 	} else if !r.User.Payloads { // a search would reveal them
 		return nil, fail(http.StatusForbidden, "%s may not see payloads, and so cannot search in them", r.User.Name)
 	}
@@ -189,9 +188,6 @@ func (r *request) findInPayloads(search store.Search, page *deliveriesPage) (_ a
 		page.Note = fmt.Sprintf("these are only the newest %d matches: to see older ones, search for a rarer value", shownEvents)
 	} else if err == nil {
 		page.Note, err = console.BeyondPayloads(r.Context(), r.Config.Store, search)
-	}
-	if err == nil && mayMeanLog && !r.api {
-		return orLog(r, page, search.Value, log)
 	}
 	return page, err
 }
