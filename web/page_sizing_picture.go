@@ -9,7 +9,6 @@ import (
 
 // picture is the answer for a scenario, as the page shows it.
 type picture struct {
-	Tone    string // of the answer
 	Answer  string
 	Notes   []string // that explain the answer
 	Chart   plot.Chart
@@ -25,9 +24,5 @@ func newPicture(lane *lanePage) *picture {
 		p.Notes = append(p.Notes, strings.Join(lines, " "))
 	}
 	p.Notes = append(p.Notes, report.Input())
-	p.Tone = map[string]string{plot.Green: "good", plot.Amber: "warn", plot.Red: "bad"}[report.Rating()]
-	if heldUp := lane.Limits != "" || len(lane.halts) > 0; heldUp && p.Tone == "good" {
-		p.Tone = ""
-	}
 	return p
 }

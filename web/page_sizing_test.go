@@ -208,9 +208,6 @@ func TestSizingSaysFirstThatDeliveriesWaitForALimit(t *testing.T) {
 		saysFirst("/sizing", waiting)
 		b.has("/sizing/default", waiting)
 		measured, _, _ := strings.Cut(saysFirst("/sizing/default", "the order or limit of partner alone"), `<form id="scenario"`)
-		if wrong := regexp.MustCompile(`notice good`).FindString(measured); wrong != "" {
-			t.Errorf("the page has %q:\n%s", wrong, measured)
-		}
 		if !strings.Contains(measured, `question=today" aria-current`) || !strings.Contains(measured, "Today: ") {
 			t.Errorf("the page doesn't start with today's load and slots:\n%s", measured)
 		}
@@ -303,34 +300,36 @@ func TestSizingKnowsThatLanesShareTheirSlots(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		b.has("/sizing/a", `class="notice bad"`, "for this lane alone")
-		b.has("/sizing/a?question=steady", `class="notice bad"`, "so a backlog never clears", "of its 10 slots busy")
+		b.has("/sizing/a", "for this lane alone")
+		b.has("/sizing/a?question=steady", "so a backlog never clears", "of its 10 slots busy")
 	})
 }
 
-func TestSizingIsNotGreenWhileNothingIsDelivered(t *testing.T) {
+func TestSizingWarnsWhileNothingIsDelivered(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		b := setupSizing(t)
-		isGreen := func(texts ...string) bool {
+		warns := func(text string, err error) {
+			if err != nil {
+				t.Fatal(err)
+			}
 			time.Sleep(liveEvery)
-			return strings.Contains(b.has("/sizing/mail", texts...), `class="notice good"`)
+			b.has("/sizing/mail", text)
 		}
-		if isGreen("No worker is running for this lane") {
-			t.Error("the answer is green without a worker")
-		}
+		warns("No worker is running for this lane", nil)
 		worker := store.Process{ID: "host:1:aa", Kind: "worker", Lanes: []string{"mail"}, Receivers: []string{"mail.receipt"}}
-		if err := b.store.Heartbeat(t.Context(), worker); err != nil || isGreen("workers are running, but") {
-			t.Fatalf("the answer is green although the worker has no slots: %v", err)
-		}
+		warns("workers are running, but", b.store.Heartbeat(t.Context(), worker))
 		worker.Slots = 20
-		if err := b.store.Heartbeat(t.Context(), worker); err != nil || !isGreen() {
-			t.Fatalf("the answer isn't green with a worker: %v", err)
+		if err := b.store.Heartbeat(t.Context(), worker); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(liveEvery)
+		if page := b.has("/sizing/mail"); strings.Contains(page, "The forecast assumes") {
+			t.Errorf("the page still warns with a worker: %s", page)
 		}
 		for receiver, text := range map[string]string{"": "This lane is paused", "mail.receipt": "mail.receipt is paused"} {
-			if _, err := b.store.Pause(t.Context(), store.PauseRequest{Lane: "mail", Receiver: receiver}); err != nil || isGreen(text) {
-				t.Errorf("the answer is green during a pause: %v", err)
-			}
+			_, err := b.store.Pause(t.Context(), store.PauseRequest{Lane: "mail", Receiver: receiver})
+			warns(text, err)
 		}
 		if page := b.get(http.StatusBadRequest, "/sizing/mail?p50=1s"); !strings.Contains(page, "needs a p99") {
 			t.Errorf("a median alone gets no advice: %s", page)

@@ -23,32 +23,3 @@ func (r *Report) Sheet() plot.Chart {
 	}
 	return chart
 }
-
-// Rating returns red if the slots miss the goal, amber if they may miss it, green if they meet it, and "" without a goal.
-func (r *Report) Rating() string {
-	switch {
-	case r.Replay != nil:
-		return r.Replay.rating()
-	case r.endless || r.waitsTooLong() || (r.Within > 0 && r.End > r.Within):
-		return plot.Red
-	case r.TooFewSlots() || r.Saturated || r.AllSlots() < r.advised():
-		return plot.Amber
-	case r.advised() == 0:
-		return ""
-	}
-	return plot.Green
-}
-
-func (p *Replay) rating() string {
-	wait := p.LongWait
-	if p.isDoubtful() && p.isToday() && !p.lacksWork() {
-		wait = p.Today.Measured
-	}
-	switch {
-	case p.Needed == 0 || wait > p.Goal || (p.misses() && !p.isDoubtful()):
-		return plot.Red
-	case p.doubt() != "":
-		return plot.Amber
-	}
-	return plot.Green
-}

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/planner/replay"
 	"github.com/waybill-go/waybill/sizing"
 )
@@ -64,27 +63,26 @@ func TestAReplayGivesOneAnswer(t *testing.T) {
 		changes []func(*trace, *Question)
 		lines   []string // the beginnings of the first ones
 		doubt   bool
-		color   string
 		check   string
 	}{
-		"enough":  {workers: 10, lines: []string{confident, "With today's 10 workers, the p99 wait comes to 1s."}, color: plot.Green},
-		"too few": {workers: 1, lines: []string{confident, slow}, color: plot.Red, check: "fails"},
+		"enough":  {workers: 10, lines: []string{confident, "With today's 10 workers, the p99 wait comes to 1s."}},
+		"too few": {workers: 1, lines: []string{confident, slow}, check: "fails"},
 		"a backlog and a limit right now": {workers: 1, changes: []func(*trace, *Question){func(_ *trace, q *Question) {
 			q.Load.Backlog, q.Load.Arrivals, q.Live.Limits = 500, 20, "mail: 3 deliveries have a paused key; more workers do not help"
-		}}, lines: []string{confident, slow, "mail: 3 deliveries have a paused key."}, color: plot.Red, check: "fails"},
+		}}, lines: []string{confident, slow, "mail: 3 deliveries have a paused key."}, check: "fails"},
 		"falling behind since a minute": {workers: 10, changes: []func(*trace, *Question){func(_ *trace, q *Question) {
 			q.Live.Due, q.Live.Arrivals, q.Live.Load.Run = 60, 2, 40*time.Second
-		}}, lines: []string{"Right now, more work is arriving", confident}, doubt: true, color: plot.Amber},
+		}}, lines: []string{"Right now, more work is arriving", confident}, doubt: true},
 		"an outage": {workers: 10, changes: []func(*trace, *Question){func(tr *trace, _ *Question) {
 			tr.Outages = []replay.Outage{{Period: replay.Period{From: 9 * hour, To: 9*hour + 40}, Receiver: "mail"}}
 		}}, lines: []string{
 			confident, "With today's",
 			"The answer doesn't plan for outages, such as when mail couldn't deliver for 40s on Thursday, Jan 1 at 09:00 UTC.",
-		}, color: plot.Green},
+		}},
 		"a pause": {workers: 10, changes: []func(*trace, *Question){paused}, lines: []string{
 			"Don't rely on this answer: the measured p99 wait was 1m1s, but the replay gives 1s for today's 10 workers.",
 			"The replay suggests 4 workers with 5 slots each", "The cause can be",
-		}, doubt: true, color: plot.Red, check: "unknown"},
+		}, doubt: true, check: "unknown"},
 		"a goal that was just missed": {workers: 4, changes: []func(*trace, *Question){func(tr *trace, q *Question) {
 			q.Wait = 4200 * time.Millisecond
 			for i := range tr.Jobs {
@@ -93,20 +91,20 @@ func TestAReplayGivesOneAnswer(t *testing.T) {
 		}}, lines: []string{
 			"Don't rely on this answer: the measured p99 wait was 4.5s, but the replay gives 4s",
 			"The replay suggests 4 workers", "The difference is small",
-		}, doubt: true, color: plot.Red, check: "unknown"},
+		}, doubt: true, check: "unknown"},
 		"missing work": {workers: 10, changes: []func(*trace, *Question){lacking, paused},
-			lines: []string{missingWork, "Run at least 10 workers with 5 slots each."}, doubt: true, color: plot.Amber, check: "unknown"},
+			lines: []string{missingWork, "Run at least 10 workers with 5 slots each."}, doubt: true, check: "unknown"},
 		"missing work, and too few": {workers: 1, changes: []func(*trace, *Question){lacking},
-			lines: []string{missingWork, "Run at least 4 workers", "With today's 1 worker"}, doubt: true, color: plot.Red, check: "fails"},
+			lines: []string{missingWork, "Run at least 4 workers", "With today's 1 worker"}, doubt: true, check: "fails"},
 		"a file with counts": {workers: 1, changes: []func(*trace, *Question){asFile, func(tr *trace, q *Question) {
 			tr.Interval, q.Load.Workers = 60, 17
-		}}, lines: []string{"This file can't show bursts shorter than 1m", "Run 2 workers with 10 slots each."}, doubt: true, color: plot.Amber},
+		}}, lines: []string{"This file can't show bursts shorter than 1m", "Run 2 workers with 10 slots each."}, doubt: true},
 		"a file with a long run": {workers: 1, changes: []func(*trace, *Question){asFile, func(tr *trace, _ *Question) {
 			tr.Jobs[len(tr.Jobs)-1].Run = 840
 		}}, lines: []string{
 			"Run 2 workers with 10 slots each. 99% of the jobs in this file would then have started within 5s.",
 			"Raise the receiver's Timeout, because 1 run would exceed the default of 5m. The longest one takes 14m.",
-		}, color: plot.Green, check: "unknown"},
+		}, check: "unknown"},
 	} {
 		tr, q := weekOfBursts(c.workers)
 		for _, change := range c.changes {
@@ -136,8 +134,8 @@ func TestAReplayGivesOneAnswer(t *testing.T) {
 		if shown := sheet.Title + " " + sheet.Subtitle; !strings.Contains(shown, strings.Join(r.answer(), " ")) {
 			t.Errorf("%s: the picture says %q", name, shown)
 		}
-		if check != c.check || r.Rating() != c.color {
-			t.Errorf("%s: the check is %q, and the rating %q", name, check, r.Rating())
+		if check != c.check {
+			t.Errorf("%s: the check is %q", name, check)
 		}
 	}
 }
