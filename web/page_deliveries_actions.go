@@ -126,35 +126,18 @@ func retry(ctx context.Context, r *request, a ops.Action) (c changeData, err err
 	}
 	c.Text += earlyText(a, q.Early)
 	c.Note = strings.Trim(warning+"; "+asked.Found.Note, "; ")
-	if err != nil || q.Lost {
-		return c, err
+	if err == nil && !q.Lost {
+		r.noteDefault(q, a, &c, "without a status, a retry only covers what has failed, and what you include below")
 	}
-	return c, r.explain(ctx, q, a, &c, "without a status, a retry only covers what has failed, and what you include below")
+	return c, err
 }
 
-// explain tells the user of a preview why rows on the screen won't change. byDefault says what the action covers if the
-// selection doesn't have a status, as on the tab All.
-func (r *request) explain(ctx context.Context, q query, a ops.Action, c *changeData, byDefault string) error {
+// noteDefault tells the user of a preview what the action covers if the selection doesn't have a status, as on the tab All.
+func (r *request) noteDefault(q query, a ops.Action, c *changeData, byDefault string) {
 	isFromList := r.FormValue("back") == "deliveries"
-	switch {
-	case r.api || !a.DryRun || !(isFromList || (r.Form.Has("id") && c.Count == 0)):
-		return nil
-	case byDefault != "" && !q.has("status"):
+	if !r.api && a.DryRun && !q.has("status") && (isFromList || (r.Form.Has("id") && c.Count == 0)) {
 		c.Note = strings.TrimPrefix(c.Note+"; "+byDefault+": for the others, choose their tab in the list first", "; ")
-		return nil
-	case c.Count > 0 || c.Note != "":
-		return nil
 	}
-	q.Limit = 1
-	found, err := r.Store.Deliveries(ctx, q.Filter)
-	if len(found) == 0 {
-		return err
-	}
-	example, err := ops.Delivery(ctx, r.Store, found[0].ID, false)
-	if err == nil {
-		c.Note = fmt.Sprintf("delivery %d matches, but a %s can't change it. %s", example.ID, q.Verb, strings.TrimSuffix(example.Text, "."))
-	}
-	return err
 }
 
 func earlyText(a ops.Action, early bool) string {
@@ -194,11 +177,8 @@ func cancel(ctx context.Context, r *request, a ops.Action) (changeData, error) {
 		text += "; you can " + did.WhatUndoes() + " on the page Actions"
 	}
 	c := changeData{Count: did.Count, Text: text, Note: asked.Found.CancelNote(), Undo: did.Undo}
-	if err != nil {
-		return c, err
+	if err == nil && !asked.Dismisses() {
+		r.noteDefault(q, a, &c, "without a status, a cancel only covers what is unfinished")
 	}
-	if asked.Dismisses() {
-		return c, r.explain(ctx, q, a, &c, "")
-	}
-	return c, r.explain(ctx, q, a, &c, "without a status, a cancel only covers what is unfinished")
+	return c, err
 }

@@ -182,7 +182,5 @@ func TestAListOnlyOffersWhatItsRowsAllow(t *testing.T) {
 				b.t.Errorf("the tab %s offers %q, want %q", status, got, want)
 			}
 		}
-		time.Sleep(time.Minute) // the backoffs are over
-		b.shows(b.get("oscar", "retry?q=status:retrying&back=deliveries"), 200, "matches, but a retry can't change it", "no relay is running")
 	})
 }
