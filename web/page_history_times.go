@@ -54,19 +54,6 @@ func (t *timeline) addTimes(what string, spreads []console.Spread, total console
 	}
 	median := of(plot.Line{Name: "Median " + what, Color: plot.Blue}, func(s console.Spread) float64 { return s.Median })
 	p99 := of(plot.Line{Name: "p99 " + what, Color: plot.Amber, Dashes: plot.Dashed}, func(s console.Spread) float64 { return s.P99 })
-	name, length := unitFor(highest(median, p99))
-	t.addPanel(plot.Panel{Label: title(what) + ", in " + name, Height: 114}, length.Seconds(), median, p99)
-}
-
-// unitFor returns the unit for an axis that goes up to a number of seconds.
-func unitFor(seconds float64) (name string, length time.Duration) {
-	switch {
-	case seconds < 2:
-		return "milliseconds", time.Millisecond
-	case seconds < 180:
-		return "seconds", time.Second
-	case seconds < 3*3600:
-		return "minutes", time.Minute
-	}
-	return "hours", time.Hour
+	unit, name := plot.TimeUnit(highest(median, p99))
+	t.addPanel(plot.Panel{Label: title(what) + ", in " + name, Height: 114}, unit, median, p99)
 }

@@ -21,7 +21,7 @@ func (r *Report) backlogChart() plot.Chart {
 	} else if r.Load.Backlog == 0 || span == 0 {
 		span = max(hour/1.1, outage)
 	}
-	unit, unitName := timeUnit(outage + span)
+	unit, unitName := plot.TimeUnit(outage + span)
 	chart := plot.Chart{
 		Title: "Backlog over time", Subtitle: "The forecast for a steady throughput.", XLabel: "Time (" + unitName + ")",
 		XMax: plot.Limit(1.1*(outage+span)/unit, 12),
@@ -94,19 +94,4 @@ func (r *Report) with(slots int, limit float64) *Report {
 		other.Load, other.endless = load, true
 	}
 	return other
-}
-
-// timeUnit returns the unit for an axis of that length, in seconds and by name.
-func timeUnit(seconds float64) (float64, string) {
-	switch {
-	case seconds < 1:
-		return 0.001, "milliseconds"
-	case seconds < 180:
-		return 1, "seconds"
-	case seconds < 3*hour:
-		return 60, "minutes"
-	case seconds < 3*day:
-		return hour, "hours"
-	}
-	return day, "days"
 }

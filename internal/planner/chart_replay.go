@@ -35,7 +35,7 @@ func (p *Replay) workersChart() plot.Chart {
 	}
 	slices.Sort(counts)
 	top := max(1.3*p.LongWait, 3*p.Goal)
-	unit, unitName := timeUnit(top)
+	unit, unitName := plot.TimeUnit(top)
 	wait := plot.Line{Name: p.percentile() + " wait", Color: plot.Blue}
 	for _, workers := range slices.Compact(counts) {
 		seconds := p.demand.Waits(p.withWorkers(workers), q.Load.Confidence).Long

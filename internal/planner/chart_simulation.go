@@ -47,7 +47,7 @@ func (t *Timeline) points(unit float64, value func(sizing.Sample) int) (points [
 // WindowChart compares two runs of the same simulation over time, without and with the window.
 func WindowChart(title string, s sizing.Simulation, without, with *Timeline) plot.Chart {
 	end := max(without.last.At, with.last.At, 1)
-	unit, unitName := timeUnit(end)
+	unit, unitName := plot.TimeUnit(end)
 	panel := func(label string, value func(sizing.Sample) int) plot.Panel {
 		lines := []plot.Line{
 			{Name: "Without the window", Color: plot.Red, Points: without.points(unit, value)},

@@ -254,6 +254,22 @@ func Limit(most float64, wanted int) float64 {
 	return step * max(1, math.Ceil(most/step*(1-1e-9)))
 }
 
+// TimeUnit returns the unit for an axis of that length, in seconds and by name.
+func TimeUnit(seconds float64) (float64, string) {
+	const hour, day = 3600, 24 * 3600
+	switch {
+	case seconds < 1:
+		return 0.001, "milliseconds"
+	case seconds < 180:
+		return 1, "seconds"
+	case seconds < 3*hour:
+		return 60, "minutes"
+	case seconds < 3*day:
+		return hour, "hours"
+	}
+	return day, "days"
+}
+
 // round rounds up to 1, 2, 2.5 or 5 times a power of ten.
 func round(value float64) float64 {
 	if !(value > 0) || math.IsInf(value, 1) {
