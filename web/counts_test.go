@@ -65,7 +65,7 @@ func TestEachCountLeadsToTheRowsThatItCounted(t *testing.T) {
 				}
 			}
 		}
-		for _, kind := range []string{"", "receivers", "receiver", "deliveries", "batches", "batch", "schedules", "incoming", "subscriptions"} {
+		for _, kind := range []string{"", "receivers", "receiver", "deliveries", "batches", "batch", "schedules", "subscriptions"} {
 			if !compared[kind] {
 				t.Errorf("no count on /%s was compared with its list", kind)
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/text/parse"
 	"github.com/waybill-go/waybill/ops"
 )
@@ -32,9 +31,6 @@ type incomingList struct {
 	Failed bool              `json:"failed"` // only the rows that cannot be fired are listed
 	Rows   []ops.IncomingRow `json:"rows"`
 	Next   int64             `json:"next,omitempty"` // after= of the next page
-
-	AllCount    int64 `json:"-"`
-	FailedCount int64 `json:"-"`
 }
 
 func (r *request) incomingFilter() ops.IncomingFilter {
@@ -47,11 +43,6 @@ func incomingRows(r *request) (_ any, err error) {
 	list := &incomingList{Failed: filter.Failed}
 	if list.Rows, list.Next, err = ops.ListIncoming(r.Context(), r.Store, filter, payloadParam.of(r)); err != nil {
 		return nil, err
-	}
-	if !r.api {
-		if list.AllCount, list.FailedCount, err = console.CountIncoming(r.Context(), r.Config.Store); err != nil {
-			return nil, err
-		}
 	}
 	list.At, err = r.Store.Now(r.Context())
 	return list, err

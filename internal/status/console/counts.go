@@ -7,7 +7,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/incoming"
 	"github.com/waybill-go/waybill/internal/status/read"
 	"github.com/waybill-go/waybill/store"
 )
@@ -80,10 +79,4 @@ func lastUncountedID(ctx context.Context, st store.Store) (int64, error) {
 		return 0, err
 	}
 	return last, nil
-}
-
-// CountIncoming returns how many incoming rows there are, and how many of them cannot be fired.
-func CountIncoming(ctx context.Context, st store.Store) (all, failed int64, err error) {
-	state, err := incoming.TableOf(st).State(ctx)
-	return state.Waiting + state.Failed, state.Failed, err
 }
