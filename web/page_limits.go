@@ -2,8 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -47,35 +45,6 @@ type limitList struct {
 	Receiver string               `json:"receiver,omitempty"` // if the limits are only those of one
 	Limits   []ops.LimitState     `json:"limits"`
 	Shared   []console.SharedRate `json:"shared_rates,omitempty"` // absent if no rate is shared
-}
-
-// SharedRatesOf returns the rates that the members share, as in "rate 5/s; rate 1/s for each key".
-func (l *limitList) SharedRatesOf(shared console.SharedRate) string {
-	var rates []string
-	for _, s := range l.Limits {
-		if s.InForce.Rate == 0 || !slices.Contains(shared.Receivers, s.Receiver) {
-			continue
-		}
-		text := ops.Limit{Rate: s.InForce.Rate, Burst: s.InForce.Burst}.String() + " for " + s.Subject()
-		if !slices.Contains(rates, text) {
-			rates = append(rates, text)
-		}
-	}
-	return strings.Join(rates, "; ")
-}
-
-// Text describes a limit in a row. It names a shared rate instead of repeating it, because readers would add up the rows.
-func (l *limitList) Text(row ops.LimitState, limit ops.Limit) string {
-	i := slices.IndexFunc(l.Shared, func(s console.SharedRate) bool { return slices.Contains(s.Receivers, row.Receiver) })
-	isInForce := limit.Rate == row.InForce.Rate && limit.Burst == row.InForce.Burst
-	if i < 0 || limit.Rate == 0 || !isInForce {
-		return limit.String()
-	}
-	text := fmt.Sprintf("a part of the shared rate %q", l.Shared[i].Name)
-	if limit.Concurrency > 0 {
-		text += ", " + ops.Limit{Concurrency: limit.Concurrency}.String()
-	}
-	return text
 }
 
 func limits(r *request) (_ any, err error) {
