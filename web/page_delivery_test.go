@@ -109,12 +109,3 @@ func TestADoubleClickOnRetryNowCausesOneAttempt(t *testing.T) {
 		}
 	})
 }
-
-func TestReplayIsOnlyOfferedIfItCanWork(t *testing.T) {
-	inBubble(t, func(b *testBundle) {
-		event := fmt.Sprint("event/", b.fire(1, order))
-		b.shows(b.get("oscar", event), 200, "Replay")
-		b.serve(withoutDeclarations{b.store}) // no worker has recorded its receivers either
-		b.lacks(b.get("oscar", event), "Replay")
-	})
-}

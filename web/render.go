@@ -2,7 +2,6 @@ package web
 
 import (
 	"bytes"
-	"context"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/waybill-go/waybill/internal/base/input"
@@ -20,7 +18,6 @@ import (
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/status/command"
-	"github.com/waybill-go/waybill/internal/status/console"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/escape"
 	"github.com/waybill-go/waybill/internal/text/parse"
@@ -127,20 +124,15 @@ type page struct {
 	phrase.Nouns // of the page's receiver, or else of the store
 	OfStore      phrase.Nouns
 	traceURL     string
-	replayable   func() (func(receiver string) bool, error)
 }
 
 // Operates reports whether the page has the buttons of an operator.
 func (p page) Operates() bool { return p.User.Role >= Operate }
 
-// Replays reports whether the user can replay for a receiver, or for any if its name is empty. After an error, the preview
-// has to tell.
-func (p page) Replays(receiver string) bool {
-	if !p.Operates() {
-		return false
-	}
-	can, err := p.replayable()
-	return err != nil || can(receiver)
+// Replays reports whether the user gets a button to replay for a receiver, or an event, with this name. The tasks and
+// messages of an Outbox are never missed.
+func (p page) Replays(name string) bool {
+	return p.Operates() && stored.AsynqQueue(name) == "" && !stored.IsRabbitMQOutbox(name)
 }
 
 // row is a page with one of its values, because a template takes only one argument.
@@ -192,11 +184,6 @@ func (r *request) writePage(w http.ResponseWriter, data any, err error) {
 		Action: r.view.action, Installation: r.installation, traceURL: r.TraceURL, Ignored: r.ignored,
 		Refresh: r.Method == http.MethodGet && r.view.action == nil, // an action has fields to fill in
 	}
-	p.replayable = sync.OnceValues(func() (func(string) bool, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout) // that one has ended with the answer
-		defer cancel()
-		return console.Replayable(ctx, r.Config.Store)
-	})
 	p.OfStore, p.Nouns = r.nounsFor(""), r.nounsOf(data)
 	if p.Action != nil {
 		path, query := r.pageBefore()

@@ -8,7 +8,6 @@ import (
 
 	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/batches"
-	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/internal/status/actionlog"
 	"github.com/waybill-go/waybill/internal/status/figures"
@@ -66,23 +65,6 @@ func RecordedBy(ctx context.Context, st store.Store, events []int64, until time.
 	slices.Sort(kept)
 	slices.Reverse(kept)
 	return kept, nil
-}
-
-// Replayable returns a function that reports whether this program knows enough about a receiver to replay for it, or about any
-// receiver if the name is empty. Tasks and messages are never missed.
-func Replayable(ctx context.Context, st store.Store) (func(receiver string) bool, error) {
-	records, err := owners.Read(ctx, st.Tables())
-	if err != nil {
-		return nil, err
-	}
-	own := st.Info().Registry
-	return func(receiver string) bool {
-		if receiver != "" {
-			return !stored.OfOutbox(receiver) && records.Declaring(own, receiver) != nil
-		}
-		hasReceivers := func(service string) bool { return len(records.Registry(service).Receivers("")) > 0 }
-		return len(own.Receivers("")) > 0 || slices.ContainsFunc(records.Services(), hasReceivers)
-	}, nil
 }
 
 // HaltsOf returns a sentence for each reason why a lane's deliveries aren't running now.
