@@ -68,6 +68,7 @@ func TestWarnings(t *testing.T) {
 		"event: x, exec: {command: [echo, '--to=$BUCKET'], env: {BUCKET: a}}":          "is set",
 		"event: x, exec: {command: [echo, '${bucket}'], env: {bucket: a}}":             "is set",
 		"event: x, exec: {command: [echo, '$${bucket}'], env: {bucket: a}}":            "",
+		"event: x, exec: {command: [jq, '.a as $id | $id'], env: {SORT: id}}":          "",
 		"event: x, exec: [awk, '$NF']":                                                 braces,
 		"event: x, exec: [ssh, a, 'ls $PATH']":                                         "is set",
 		"event: x, exec: [sh, -c, '$PATH']":                                            "",

@@ -45,9 +45,14 @@ func (s *section) checkOtherReferences(name, text string) {
 
 // isSet reports whether this process has a variable, or the section's command gets it.
 func (s *section) isSet(variable string) bool {
-	env, ok := s.fields["env"]
-	isName := func(node *yaml.Node) bool { return node.Value == variable }
-	return os.Getenv(variable) != "" || (ok && slices.ContainsFunc(env.value.Content, isName))
+	if env, ok := s.fields["env"]; ok {
+		for nameAndValue := range slices.Chunk(env.value.Content, 2) {
+			if nameAndValue[0].Value == variable {
+				return true
+			}
+		}
+	}
+	return os.Getenv(variable) != ""
 }
 
 // upperReference matches ${NAME} and the start of $${name}. It leaves out ${name}, which is common in templates.
