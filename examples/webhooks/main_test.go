@@ -127,12 +127,12 @@ func TestARetrySendsTheOrdersThatADisabledEndpointHasMissed(t *testing.T) {
 	for range 3 {
 		b.post("/orders", acme)
 	}
-	b.await(3, waybill.Cancelled)
+	b.await(3, waybill.Failed)
 	if accepted.Load() != 0 {
 		t.Errorf("the disabled endpoint got %d requests", accepted.Load())
 	}
 	b.exec("UPDATE endpoints SET disabled_for = NULL")
-	b.retry("")
+	b.retry(waybill.Failed)
 	b.await(3, waybill.Succeeded)
 	if accepted.Load() != 3 {
 		t.Errorf("the endpoint got %d orders, want 3", accepted.Load())
@@ -144,16 +144,21 @@ func TestANewEndpointDoesNotGetTheOrdersOfADeletedOne(t *testing.T) {
 	b.addEndpoint(false)
 	b.exec("UPDATE endpoints SET disabled_for = 'the customer has left'")
 	b.post("/orders", acme)
-	b.await(1, waybill.Cancelled)
+	b.await(1, waybill.Failed)
 	b.exec("DELETE FROM endpoints")
 	accepted := b.addEndpoint(false)
-	b.retry("")
+	b.retry(waybill.Failed)
 	poll.Until(t, "the retry to end", func() bool {
 		found, err := b.store.Deliveries(b.Context(), store.Filter{})
-		return err == nil && len(found) == 1 && found[0].Status.Settled()
+		return err == nil && len(found) == 1 && (found[0].Status == waybill.Failed || found[0].Status == waybill.Succeeded)
 	})
 	if accepted.Load() != 0 {
 		t.Errorf("the new endpoint got %d orders of the old one", accepted.Load())
+	}
+
+	filter := store.Filter{Receiver: "webhooks", Target: "1", Status: waybill.Failed}
+	if dismissed, _, err := ops.Cancel(b.Context(), b.store, filter, ops.Action{By: "test"}); dismissed != 1 || err != nil {
+		t.Errorf("the advised command has dismissed %d failures: %v", dismissed, err)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/stored"
-	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker/internal/post"
 )
@@ -43,7 +42,7 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 	endpoint, err := r.lookup(ctx, d.Target)
 	if errors.Is(err, ErrDeleted) {
 		r.outages.end(d.Target)
-		return r.skip(ctx, d)
+		return r.notSent()
 	}
 	if err != nil {
 		err = fmt.Errorf("look up the endpoint: %w", err)
@@ -79,20 +78,14 @@ func (r *receiver) run(ctx context.Context, d *waybill.Delivery) error {
 	return fmt.Errorf("%s%w", stored.EndpointError, err)
 }
 
-// skip ends a delivery to a disabled endpoint. That is nobody's fault, so it is cancelled. But only a failure holds back
-// the later events of an ordered flow, and only a failure keeps an event with a short retention for a retry.
-func (r *receiver) skip(ctx context.Context, d *waybill.Delivery) (err error) {
-	notSent := fmt.Errorf("not sent: %w or disabled", ErrDeleted)
-	fails := r.options.Flow.Ordered && !r.options.Flow.SkipFailed
-	if st := store.From(ctx); !fails && st != nil {
-		if fails, err = failure.KeepsLonger(ctx, st, d.Event.ID); err != nil {
-			return err
-		}
+// notSent is the failure of a delivery to a disabled endpoint. One that holds back the later events of an ordered flow has
+// to stay until someone deals with it, so it doesn't say stored.NotSent.
+func (r *receiver) notSent() error {
+	text := "not sent, because %w or disabled"
+	if r.options.Flow.Ordered && !r.options.Flow.SkipFailed {
+		text = "not sent: %w or disabled"
 	}
-	if fails {
-		return waybill.Permanent(fmt.Errorf("%s%w", stored.EndpointError, notSent))
-	}
-	return waybill.Cancel(notSent)
+	return waybill.Permanent(fmt.Errorf(stored.EndpointError+text, ErrDeleted))
 }
 
 // keepsAttempt reports whether the lookup has asked to wait, and GiveUpAfter can't pass before this run ends.

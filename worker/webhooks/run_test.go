@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/waybill-go/waybill"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/ops"
 	"github.com/waybill-go/waybill/store"
 	"github.com/waybill-go/waybill/worker"
@@ -156,8 +157,11 @@ func TestRetrySendsAllThatADisabledEndpointHasMissed(t *testing.T) {
 			if givenUp > defaultConcurrency {
 				b.Errorf("GiveUp was called %d times", givenUp)
 			}
-			b.wantDeliveries(waybill.Failed, givenUp)
-			b.wantDeliveries(waybill.Cancelled, 20-givenUp)
+			b.wantDeliveries(waybill.Failed, 20)
+			report, err := ops.Status(b.Context(), b.store, nil)
+			if err != nil || len(report.Problems) != 1 || report.Problems[0].Deliveries != int64(givenUp) {
+				b.Errorf("got the problems %+v and %v, want one about the %d that were given up", report.Problems, err, givenUp)
+			}
 
 			repaired.Store(true)
 			if _, _, err := ops.Retry(b.Context(), b.store, store.Filter{Receiver: "webhooks", Target: "a"}, operator); err != nil {
@@ -201,7 +205,7 @@ func TestADisabledEndpointIsNoProblem(t *testing.T) {
 		b.start()
 		b.fire(2, 7, "a")
 		time.Sleep(10 * time.Minute)
-		b.wantDeliveries(waybill.Cancelled, 7)
+		b.wantDeliveries(waybill.Failed, 5)
 		if report, err := ops.Status(b.Context(), b.store, nil); err != nil || len(report.Problems) > 0 {
 			b.Errorf("got the problems %+v and %v, want none", report.Problems, err)
 		}
@@ -215,21 +219,18 @@ func TestADisabledEndpointIsNoProblem(t *testing.T) {
 	})
 }
 
-func TestADisabledEndpointKeepsAnEventWithAShortRetention(t *testing.T) {
+func TestAStreamOfEventsForADisabledEndpointIsNoProblem(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(b *testBundle) {
 		b.lookupErr = func(string) error { return ErrDeleted }
 		b.start()
-		event := order{1, []string{"a"}}
-		_, err := b.store.FireAll(b.Context(), waybill.Envelope{Event: event, Delete: waybill.WhenSucceeded},
-			waybill.Envelope{Event: event, Keep: time.Second}, waybill.Envelope{Event: event, Keep: 90 * day},
-			waybill.Envelope{Event: event, Keep: 7 * day, Delete: waybill.WhenSettled})
-		if err != nil {
-			b.Fatal(err)
+		for minute := range 6 {
+			b.fire(6*minute, 6*minute+6, "a")
+			time.Sleep(time.Minute)
+			if report, err := ops.Status(b.Context(), b.store, nil); err != nil || len(report.Problems) > 0 {
+				b.Fatalf("got the problems %+v and %v in minute %d, want none", report.Problems, err, minute)
+			}
 		}
-		time.Sleep(10 * time.Minute)
-		b.wantDeliveries(waybill.Failed, 2)
-		b.wantDeliveries(waybill.Cancelled, 2)
 	})
 }
 
@@ -241,7 +242,9 @@ func TestADisabledEndpointKeepsItsOrder(t *testing.T) {
 		b.start()
 		b.fire(0, 5, "a")
 		time.Sleep(time.Minute)
-		b.wantDeliveries(waybill.Failed, 1)
+		if failed := b.wantDeliveries(waybill.Failed, 1); strings.Contains(failed[0].LastError, stored.NotSent) {
+			b.Error("the prune would delete the first delivery, and the second would take its place")
+		}
 		b.wantDeliveries(waybill.Pending, 4)
 	})
 }

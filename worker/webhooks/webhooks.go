@@ -80,9 +80,9 @@ type Endpoint struct {
 	Secrets []string
 }
 
-// ErrDeleted is what your lookup function should return for a deleted or disabled endpoint. Its deliveries are then
-// cancelled without a request, and without a call to [Options.GiveUp]. If the endpoint is enabled again, a retry with its
-// id as the target sends them. They fail instead if that is needed to keep their order, or an event with a short Keep.
+// ErrDeleted is what your lookup function should return for a deleted or disabled endpoint. Its deliveries then fail
+// without a request, and without a call to [Options.GiveUp]. The status doesn't report those failures, and you can retry
+// them for as long as their events are kept.
 var ErrDeleted = errors.New("the endpoint is deleted")
 
 // NewSecret returns a random signing secret for an [Endpoint], in the format that Standard Webhooks libraries expect.

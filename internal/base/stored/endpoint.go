@@ -4,8 +4,6 @@ package stored
 // and package ops reads it.
 const EndpointError = "customer's endpoint: "
 
-// NotSent ends the error of a delivery that package webhooks has cancelled without a request. A retry of the endpoint's
-// deliveries includes it, unless an operator has dismissed it.
-const NotSent = "not sent: " + Disabled
-
-const Disabled = "the endpoint is deleted or disabled"
+// NotSent is in the error of a webhook that has failed because its endpoint is disabled. That is nobody's fault, so the
+// status doesn't report it, and the prune doesn't keep it. It is a failure so that a retry finds it without a search.
+const NotSent = "not sent, because the endpoint is deleted or disabled"

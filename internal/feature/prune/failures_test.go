@@ -12,6 +12,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/base/stored"
 	"github.com/waybill-go/waybill/internal/feature/failure"
 	"github.com/waybill-go/waybill/internal/feature/prune"
 	"github.com/waybill-go/waybill/ops"
@@ -23,6 +24,9 @@ func (s shared) openFailing(keep time.Duration, onFailure string) store.Store {
 	reg := waybill.NewRegistry("shop")
 	reg.SetRetention("bad.private", 7*day, waybill.WhenSettled)
 	run := func(_ context.Context, d *waybill.Delivery) error {
+		if d.Event.Name == "bad.disabled" {
+			return waybill.Permanent(errors.New(stored.EndpointError + stored.NotSent))
+		}
 		if strings.HasPrefix(d.Event.Name, "bad.") {
 			return waybill.Permanent(errors.New("refused"))
 		}
@@ -84,6 +88,23 @@ func TestAFailureStaysUntilItIsDismissed(t *testing.T) {
 		time.Sleep(31 * day)
 		s.runAPrune(st)
 		s.want("a month after its dismissal", "")
+	})
+}
+
+func TestAWebhookForADisabledEndpointIsNeitherReportedNorKept(t *testing.T) {
+	eachShared(t, func(s shared) {
+		st := s.openFailing(0, "")
+		s.deliver(st, "bad.disabled", "bad.disabled")
+		s.wantFailed("")
+		s.deliver(st, "bad.order")
+		s.deliver(st, "bad.disabled")
+		s.wantFailed("1 delivery to crm failed for good")
+		time.Sleep(20 * day)
+		s.runAPrune(st)
+		s.want("after 20 days", "bad.disabled bad.disabled bad.order bad.disabled")
+		time.Sleep(20 * day)
+		s.runAPrune(st)
+		s.want("after 40 days", "bad.order")
 	})
 }
 

@@ -40,7 +40,10 @@ type dialect struct {
 	isUnmatched                          string
 }
 
-const isAction = `name = '` + stored.ActionEvent + `'`
+const (
+	isAction = `name = '` + stored.ActionEvent + `'`
+	wasTried = `COALESCE(h.error, '') NOT LIKE '%` + stored.NotSent + `%'`
+)
 
 var (
 	yearInSeconds = strconv.Itoa(int(ActionsKept / time.Second))
@@ -53,7 +56,7 @@ func statementsFor(d dialect) *statements {
 	// The groups save looking up the failure events again for each target of an event.
 	candidates := `
 SELECT id, COALESCE(service, ''),
-       keep_seconds IS NULL AND ((SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + `
+       keep_seconds IS NULL AND ((SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + ` AND ` + wasTried + `
             GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL
          OR ` + d.isUnmatched + `),
        ` + isAction + ` AND ` + hasYear + `,

@@ -77,7 +77,7 @@ var phrases = `(?:` + strings.Join([]string{
 		`a key only stands for one kind of event, so include the event's name in it`,
 
 	// URLs and commands.
-	strings.TrimSuffix(stored.EndpointError, ": "), `given up`, `look up the endpoint`, `not sent`, `dismissed`,
+	strings.TrimSuffix(stored.EndpointError, ": "), `given up`, `look up the endpoint`, `not sent`, stored.NotSent,
 	`(?:POST|PUT|PATCH) ` + place + `(?:: \d\d\d)?`, `(?:Get|Head|Post|Put|Patch|Delete) "` + place + `"`, httpStatus,
 	`no answer within ` + duration, `the destination closed the connection without an answer`,
 	`the destination sent no valid HTTP response`, `the proxy cannot be used`, `the endpoint is deleted(?: or disabled)?`,
