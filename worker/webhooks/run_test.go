@@ -219,6 +219,31 @@ func TestADisabledEndpointIsNoProblem(t *testing.T) {
 	})
 }
 
+func TestTheStatusDescribesOnlyTheEndpointThatIsNotDisabled(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		b.answer = func(string, int) int { return http.StatusGone }
+		b.lookupErr = func(id string) error { return map[string]error{"disabled": ErrDeleted}[id] }
+		b.start()
+		var first time.Time
+		b.fire(0, 3, "disabled")
+		for _, last := range []string{"gone", "disabled"} {
+			time.Sleep(10 * time.Minute)
+			b.fire(3, 4, last)
+			time.Sleep(2 * time.Minute)
+			report, err := ops.Status(b.Context(), b.store, nil)
+			if err != nil || len(report.Problems) != 1 || report.Problems[0].Deliveries != 1 {
+				b.Fatalf("after %s: got the problems %+v and %v, want one about one delivery", last, report.Problems, err)
+			}
+			if since := report.Problems[0].Since; first.IsZero() {
+				first = since
+			} else if !since.Equal(first) {
+				b.Errorf("the failure has moved from %s to %s", first, since)
+			}
+		}
+	})
+}
+
 func TestAStreamOfEventsForADisabledEndpointIsNoProblem(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(b *testBundle) {

@@ -108,6 +108,28 @@ func TestAWebhookForADisabledEndpointIsNeitherReportedNorKept(t *testing.T) {
 	})
 }
 
+func TestADisabledEndpointDoesNotHideTheFailuresOfARenamedReceiver(t *testing.T) {
+	eachShared(t, func(s shared) {
+		s.deliver(s.openFailing(0, ""), "bad.disabled", "bad.disabled")
+		reg := waybill.NewRegistry("shop")
+		reg.Add(waybill.Receiver{Key: "hooks", Event: "bad.*", Run: func(_ context.Context, d *waybill.Delivery) error {
+			if d.Event.Name == "bad.disabled" {
+				return waybill.Permanent(errors.New(stored.EndpointError + stored.NotSent))
+			}
+			return waybill.Permanent(errors.New("refused"))
+		}})
+		reg.Rename("crm", "hooks")
+		st := s.Open(reg)
+		s.deliver(st, "bad.order")
+		s.deliver(st, "bad.disabled")
+		report, err := ops.Status(s.Context(), st, nil)
+		s.wantError("<nil>", err)
+		if !slices.ContainsFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == "failed" && p.Deliveries == 1 }) {
+			s.Errorf("got the problems %+v, want one about the refused delivery", report.Problems)
+		}
+	})
+}
+
 func TestADeclaredRetentionAlsoDeletesFailures(t *testing.T) {
 	eachShared(t, func(s shared) {
 		st := s.openFailing(30*day, "")

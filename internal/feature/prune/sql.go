@@ -40,10 +40,7 @@ type dialect struct {
 	isUnmatched                          string
 }
 
-const (
-	isAction = `name = '` + stored.ActionEvent + `'`
-	wasTried = `COALESCE(h.error, '') NOT LIKE '%` + stored.NotSent + `%'`
-)
+const isAction = `name = '` + stored.ActionEvent + `'`
 
 var (
 	yearInSeconds = strconv.Itoa(int(ActionsKept / time.Second))
@@ -56,7 +53,7 @@ func statementsFor(d dialect) *statements {
 	// The groups save looking up the failure events again for each target of an event.
 	candidates := `
 SELECT id, COALESCE(service, ''),
-       keep_seconds IS NULL AND ((SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + ` AND ` + wasTried + `
+       keep_seconds IS NULL AND ((SELECT 1 FROM ` + historyOf + ` AND ` + d.isFailed + ` AND ` + failure.WasTried + `
             GROUP BY h.event_id, h.failure_event, h.failure_unreceived HAVING NOT ` + d.isHandled + ` LIMIT 1) IS NOT NULL
          OR ` + d.isUnmatched + `),
        ` + isAction + ` AND ` + hasYear + `,
