@@ -27,6 +27,9 @@ func (s shared) openFailing(keep time.Duration, onFailure string) store.Store {
 		if d.Event.Name == "bad.disabled" {
 			return waybill.Permanent(errors.New(stored.EndpointError + stored.NotSent))
 		}
+		if strings.Contains(string(d.Event.Payload), stored.EndpointError) {
+			return waybill.Permanent(errors.New("could not report " + string(d.Event.Payload)))
+		}
 		if strings.HasPrefix(d.Event.Name, "bad.") {
 			return waybill.Permanent(errors.New("refused"))
 		}
@@ -105,6 +108,17 @@ func TestAWebhookForADisabledEndpointIsNeitherReportedNorKept(t *testing.T) {
 		time.Sleep(20 * day)
 		s.runAPrune(st)
 		s.want("after 40 days", "bad.order")
+	})
+}
+
+func TestAFailureThatQuotesADisabledEndpointIsReportedAndKept(t *testing.T) {
+	eachShared(t, func(s shared) {
+		st := s.openFailing(0, "crm.failed")
+		s.deliver(st, "bad.disabled")
+		s.wantFailed("1 delivery to refund failed for good")
+		time.Sleep(40 * day)
+		s.runAPrune(st)
+		s.wantFailed("1 delivery to refund failed for good")
 	})
 }
 
