@@ -197,7 +197,7 @@ func TestCancelDismissesAFailedDeliveryByItsID(t *testing.T) {
 		b.prints("cancelled: 0\n", "cancel", "--all")
 		b.prints("cancelled: 1\n", "cancel", "2")
 		b.prints("cancelled: 0\ndelivery 2: Not completed", "cancel", "2")
-		b.prints("--status for cancelled", "retry", "2")
+		b.prints("with --status cancelled", "retry", "2")
 		b.prints("would be retried: 1\n", "retry", "--queue", "bulk", "--dry-run")
 	})
 }
