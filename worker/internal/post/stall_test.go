@@ -29,7 +29,7 @@ func newReceiver(t *testing.T, config httpreceiver.Config) runFunc {
 
 // send runs a delivery, and fails the test if the run does not end.
 func send(ctx context.Context, t *testing.T, run runFunc, payload []byte) (d *waybill.Delivery, err error) {
-	d = &waybill.Delivery{Attempt: 1, MaxAttempts: 9, Event: &waybill.Event{Name: "order.placed", Version: 1, Payload: payload}}
+	d = &waybill.Delivery{Target: "a", Attempt: 1, MaxAttempts: 9, Event: &waybill.Event{Name: "order.placed", Version: 1, Payload: payload}}
 	ended := make(chan error, 1)
 	go func() { ended <- run(d.Context(ctx, nil), d) }()
 	select {
