@@ -81,8 +81,8 @@ type Endpoint struct {
 }
 
 // ErrDeleted is what your lookup function should return for a deleted or disabled endpoint. Its deliveries then fail
-// without a request, and without a call to [Options.GiveUp]. The status doesn't report those failures, and you can retry
-// them for as long as their events are kept.
+// without a request, and without a call to [Options.GiveUp]. The status only reports them if they hold up an ordered key
+// or a batch, and you can retry them for as long as their events are kept.
 var ErrDeleted = errors.New("the endpoint is deleted")
 
 // NewSecret returns a random signing secret for an [Endpoint], in the format that Standard Webhooks libraries expect.
