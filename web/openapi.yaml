@@ -2869,7 +2869,7 @@ components:
                       type: string
       web.Plan:
           type: object
-          required: [advice, backlog, run_seconds, workers]
+          required: [advice, backlog, command, run_seconds, workers]
           properties:
               advice:
                   anyOf:
@@ -2877,6 +2877,9 @@ components:
                       - type: "null"
               backlog:
                   type: integer
+              command:
+                  description: that gives the same advice
+                  type: string
               run_seconds:
                   type: number
               workers:

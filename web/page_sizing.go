@@ -159,6 +159,9 @@ func (r *request) plan(l *lanePage, replays bool) error {
 	}
 	report.Live = nil // the lane has the same values
 	l.Plan = &planData{Backlog: req.Load.Backlog, Workers: req.Load.Workers, Run: l.Form.values["run"], Advice: report}
+	if l.Plan.Command = req.Command(); replays {
+		l.Plan.Command = console.Advise(r.Context(), r.Store, l.replayCommand(req))
+	}
 	if replays && r.api && l.Advice != nil {
 		return r.replayToday(l, req.Wait)
 	}

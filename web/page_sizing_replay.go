@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill/internal/planner"
 	"github.com/waybill-go/waybill/internal/planner/coverage"
 	traffic "github.com/waybill-go/waybill/internal/planner/replay"
+	"github.com/waybill-go/waybill/internal/text/escape"
 )
 
 // replayInputs are the inputs that apply to recorded traffic. Any other one describes a load by its averages.
@@ -88,4 +90,21 @@ func (r *request) replayToday(l *lanePage, wait time.Duration) (err error) {
 		l.Advice.Live = nil // the lane has the same values
 	}
 	return err
+}
+
+func (l *lanePage) replayCommand(q planner.Request) string {
+	text := "bridge size --live --lane " + escape.Shell(l.Name())
+	add := func(applies bool, flag string, value any) {
+		if applies {
+			text += fmt.Sprintf(" --%s %v", flag, value)
+		}
+	}
+	add(q.Wait > 0, "wait", planner.Span(q.Wait.Seconds()))
+	add(l.Form.Since != "", "since", escape.Shell(l.Form.Since))
+	add(l.Form.Until != "", "until", escape.Shell(l.Form.Until))
+	add(q.Growth != 1, "growth", q.Growth)
+	add(q.Load.Workers != q.Running || (q.Given("processes") && q.Given("slots")), "slots", q.Load.Workers)
+	add(q.Receivers > 1 || q.Receivers != l.source.Question().Receivers, "receiver-count", q.Receivers)
+	add(q.Given("processes"), "processes", q.Processes)
+	return text
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/backend/local"
 	"github.com/waybill-go/waybill/bridge"
+	"github.com/waybill-go/waybill/internal/feature/identity"
 	"github.com/waybill-go/waybill/internal/test/bubble"
 	"github.com/waybill-go/waybill/internal/test/logtest"
 	"github.com/waybill-go/waybill/internal/test/sqlitetest"
@@ -36,7 +37,8 @@ func TestSizingReplaysRecurringBursts(t *testing.T) {
 			time.Sleep(25 * time.Second)
 		}
 		b.has("/sizing/mail", "With today's 1 worker, the p99 wait comes to 11s", "match the measured ones", "Wait by number of workers", "The worst time")
-		b.has("/sizing/mail?wait=3.5s&since=55s&growth=2", "run 6 workers with 3 slots each", "This replays 72 deliveries")
+		b.has("/sizing/mail?wait=3.5s&since=55s&growth=2", "run 6 workers with 3 slots each", "This replays 72 deliveries",
+			"bridge "+identity.FlagsOf(t.Context(), b.store)+" size --live --lane mail --wait 3.5s --since 55s --growth 2</pre>")
 		b.has("/api/sizing/mail?wait=3.5", `"slots_needed":9`, `"disagrees":false`)
 		for _, query := range []string{"", "question=today", "question=growth&growth=2"} {
 			if strings.Contains(b.get(http.StatusOK, "/api/sizing/mail?"+query), "wait_goal_seconds") {

@@ -20,6 +20,7 @@ type planData struct {
 	Workers int             `json:"workers"`
 	Run     float64         `json:"run_seconds"`
 	Advice  *planner.Report `json:"advice"`
+	Command string          `json:"command"` // that gives the same advice
 }
 
 // scenario is the load that the URL of a lane's page describes. A preset supplies whatever the URL leaves out.

@@ -388,6 +388,10 @@ func TestSizingInputs(t *testing.T) {
 		b := setupSizing(t)
 		page := b.has("/sizing/mail?backlog=28000&workers=20&run=1s&no_window=true", "A queue lease of 900s (15m) is too short. Use 1590s (26m30s), or 36 slots.",
 			"The last message waits about 23m20s")
+		for _, prefix := range []string{"", "/api"} {
+			b.has(prefix+"/sizing/mail?backlog=28000&workers=20&run=1s&no_window=true",
+				"bridge size --backlog 28000 --slots 20 --run 1s --within 30m --receiver-count 1 --lease 15m --no-window")
+		}
 		if inline := regexp.MustCompile(`style=|<style|<script>| on[a-z]+=`).FindString(page); inline != "" {
 			t.Errorf("the page has %q, which its policy forbids", inline)
 		}

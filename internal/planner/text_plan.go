@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/waybill-go/waybill/internal/flow/share"
 	"github.com/waybill-go/waybill/internal/planner/plot"
 	"github.com/waybill-go/waybill/internal/text/words"
 )
@@ -148,6 +149,28 @@ func (r *Report) steadyWaits() string {
 	}
 	return fmt.Sprintf("the median wait is %s, and the %s wait is %s.",
 		About(r.UsualWait), r.percentile(), About(r.LongWait))
+}
+
+// Command returns the command that asks the question, unless that is about a running lane.
+func (q *Question) Command() string {
+	flags, load := list{"bridge size"}, q.Load
+	flags.addf(load.Backlog > 0 || load.Arrivals == 0, "--backlog %v", load.Backlog)
+	flags.addf(load.Arrivals > 0, "--arrivals %v", load.Arrivals)
+	flags.addf(load.Workers > 0, "--slots %v", load.Workers)
+	flags.addf(q.P50 == 0, "--run %v", load.Run)
+	flags.addf(q.P99 == 0 && load.CV != 1, "--cv %v", load.CV)
+	flags.addf(q.P50 > 0, "--p50 %v", q.P50)
+	flags.addf(q.P99 > 0, "--p99 %v", q.P99)
+	flags.addf(load.RateLimit > 0, "--rate-limit %v", load.RateLimit)
+	flags.addf(q.Outage > 0, "--outage %v", Span(q.Outage.Seconds()))
+	flags.addf(q.Within > 0, "--within %v", Span(q.Within.Seconds()))
+	flags.addf(q.Wait > 0, "--wait %v", Span(q.Wait.Seconds()))
+	flags.addf(true, "--receiver-count %v", q.Receivers)
+	flags.addf(q.Processes > 0, "--processes %v", q.Processes)
+	flags.addf(q.Processes == 0 && q.Receivers > 1 && q.size() != share.DefaultSlots, "--worker-slots %v", q.Size)
+	flags.addf(true, "--lease %v", Span(load.Lease.Seconds()))
+	flags.add(q.NoWindow, "--no-window")
+	return strings.Join(flags, " ")
 }
 
 func (r *Report) impossible() string {
