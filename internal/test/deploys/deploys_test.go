@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -66,8 +67,10 @@ func TestDeploys(t *testing.T) {
 		return release.Build(t, commit, "internal/test/deploys/program", "internal/test/deploys", "internal/test/deploys/program")
 	}
 	builds := builds{old: build(release.Last), current: build(*commit)}
-	var scenarios errgroup.Group // t.Parallel would only run one for each core, and they mostly wait
-	scenarios.SetLimit(9)
+	// t.Parallel would only run one for each core, and the short scenarios mostly wait. The long ones are busier, and keep
+	// firing while they wait, so their ordered receivers would never catch up on an overloaded machine.
+	var scenarios errgroup.Group
+	scenarios.SetLimit(soak.Size(9, min(9, 2*runtime.NumCPU())))
 	for _, p := range soak.Size(shortPlans, longPlans) {
 		for seed := *firstSeed; seed < *firstSeed+p.seeds; seed++ {
 			for _, kind := range stores.Kinds() {
