@@ -83,8 +83,8 @@ func (s *scenario) swap(p *program, v version) {
 		s.letEventsPass()
 		s.end(old, kill)
 	}
+	s.letEventsPass() // a worker that is ready may not have read the records yet
 	s.noteHandOvers()
-	s.letEventsPass()
 }
 
 // load asks for more events, unless the service is meant to be idle.
