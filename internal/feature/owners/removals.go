@@ -1,9 +1,12 @@
 package owners
 
 import (
+	"cmp"
 	"encoding/json"
+	"slices"
 	"time"
 
+	"github.com/waybill-go/waybill/internal/base/clock"
 	"github.com/waybill-go/waybill/internal/feature/declared"
 )
 
@@ -29,6 +32,25 @@ type Removal struct {
 func (r *Records) Removal(name string) (removal Removal, fact declared.Fact, found bool) {
 	fact, found = r.Fact(RemovedKind, name)
 	return removal, fact, found && json.Unmarshal([]byte(fact.Value), &removal) == nil
+}
+
+// BackSince returns when a receiver last came back after a removal, under any of its names, or zero if it never has.
+func (r *Records) BackSince(name string, now time.Time) (back time.Time) {
+	for _, one := range append(r.Linked(name), name) {
+		if removal, _, found := r.Removal(one); found && (one == name || !r.IsRemoved(one)) {
+			back = clock.Latest(back, cmp.Or(removal.Back, now))
+		}
+	}
+	return back
+}
+
+// GapName returns the name that has a receiver's gap. That is its current one, unless it has only got that since its removal.
+func (r *Records) GapName(current string) string {
+	formers := r.Linked(current)
+	if _, _, wasRemoved := r.Removal(current); !wasRemoved && slices.ContainsFunc(formers, r.HasGap) {
+		return formers[slices.IndexFunc(formers, r.HasGap)]
+	}
+	return current
 }
 
 // HasGap reports whether a receiver is back after a removal, and an operator has yet to decide about what it has missed.

@@ -1,6 +1,7 @@
 package registrar
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -85,10 +86,11 @@ func (c *comparison) noteReturns() error {
 		var err error
 		switch {
 		case !wasRemoved || !last.Back.IsZero() || c.records.IsRemoved(receiver.Key) || c.records.IsOthers(receiver.Key, c.service()):
-		case receiver.RenamedTo() != "": // the gap is that of its current name
+		case receiver.RenamedTo() != "" && c.records.GapName(receiver.RenamedTo()) != receiver.Key: // another name has the gap
 			err = removal.CloseGap(c.ctx, c.db, c.records, receiver.Key)
 		default:
-			err = removal.NoteBack(c.ctx, c.store, c.records, receiver.Key, slices.Collect(maps.Keys(wish(receiver).Events)))
+			current := c.store.Info().Registry.Receiver(cmp.Or(receiver.RenamedTo(), receiver.Key))
+			err = removal.NoteBack(c.ctx, c.store, c.records, receiver.Key, slices.Collect(maps.Keys(wish(current).Events)))
 		}
 		if err != nil {
 			return err

@@ -170,6 +170,32 @@ func TestTheGapOfAnOrderedReceiverRunsInItsOrder(t *testing.T) {
 	})
 }
 
+func TestARenameLeavesTheGapToTheOperator(t *testing.T) {
+	for name, comesBackFirst := range map[string]bool{"after the return": true, "with the return": false} {
+		for kind, options := range map[string]waybill.Options{"plain": {}, "ordered": byCustomer} {
+			t.Run(name+" "+kind, func(t *testing.T) {
+				inTown(t, func(w *town) {
+					api, renamed := w.open("shop"), w.posting(options, "books", "ledger")
+					w.start("shop", w.posting(options, "ledger")).stop()
+					w.start("shop", removing("ledger"))
+					time.Sleep(time.Minute)
+					api.fire(1)
+					if comesBackFirst {
+						w.start("shop", w.posting(options, "ledger")).stop()
+					}
+					back := w.start("shop", renamed)
+					api.fire(2)
+					w.wantRuns("posted:[2]")
+					w.wantProblems("came_back: ledger is back", "unmatched")
+					back.retryAndReplay("ledger")
+					w.wantRuns("posted:[1]")
+					w.wantProblems()
+				})
+			})
+		}
+	}
+}
+
 func TestAReceiverThatHasMissedNothingComesBackQuietly(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop", w.receiver("fax")).stop()

@@ -82,9 +82,7 @@ func takesAll(names []string, event string) bool {
 func (s *Subscribers) audience(event, service string, now time.Time) (all []unmatched.Receiver) {
 	for _, name := range s.Receivers(event, service) {
 		if r, found := s.receiver(name, event, service, now); found {
-			if removal, _, wasRemoved := s.Records.Removal(name); wasRemoved {
-				r.BackSince = cmp.Or(removal.Back, now)
-			}
+			r.BackSince = s.Records.BackSince(name, now)
 			all = append(all, r)
 		}
 	}
@@ -210,8 +208,14 @@ func putMarksInLine(ctx context.Context, db sqldb.Tables) (newest int64, err err
 // OpenLines gives new ordered receivers their first marked events just before they are recorded. With those in its line, a
 // program that declares such a receiver can't write deliveries that would overtake the others.
 func (s *Subscribers) OpenLines(ctx context.Context, db sqldb.Tables, service string, receivers []*waybill.Receiver) error {
+	wasRemoved := map[string]bool{} // under a former name, so an operator decides about its gap
+	for _, r := range receivers {
+		if _, _, found := s.Records.Removal(r.Key); found {
+			wasRemoved[r.RenamedTo()] = true
+		}
+	}
 	receivers = slices.DeleteFunc(slices.Clone(receivers), func(r *waybill.Receiver) bool {
-		return !flow.Declared(r).Ordered || r.Subscribe || r.RenamedTo() != "" || s.Records.Receiver(r.Key) != nil
+		return !flow.Declared(r).Ordered || r.Subscribe || r.RenamedTo() != "" || s.Records.Receiver(r.Key) != nil || wasRemoved[r.Key]
 	})
 	if len(receivers) == 0 {
 		return nil

@@ -50,7 +50,8 @@ func removedWork(s *read.State) (found []Finding) {
 func gaps(s *read.State) (found []Finding) {
 	records := unmatchedRows.In(s).Known.Records
 	for _, fact := range records.Facts(owners.RemovedKind) {
-		if last, _, _ := records.Removal(fact.Name); records.HasGap(fact.Name) && s.Renames[fact.Name] == "" {
+		last, _, _ := records.Removal(fact.Name)
+		if records.HasGap(fact.Name) && records.GapName(s.Renames.Current(fact.Name)) == fact.Name {
 			// A replay passes over an event whose delivery has been cancelled.
 			replay := command.Action{Verb: command.ToReplay, Receivers: []string{fact.Name}}.From(last.GapSince)
 			dismiss := command.Action{Verb: command.ToDismiss, Kind: string(CameBack), Filter: command.To(fact.Name)}
