@@ -30,7 +30,7 @@ func TestShortRuns(t *testing.T) {
 		{"-slots 4 -no-window -phase 0 -history 0 -seed 0 -pooler 0", "steady fire through outbox-network outbox-empty outbox-100 local-10 local-100 latency idle rabbitmq ideal-4 " +
 			"queues-network queues-10ms queues-loopback api-local api-stock network-table network-ordered ontx inbox-loopback inbox-network inbox-large " +
 			"mysql-fire mysql-drain mysql-latency mysql-claim mysql-idle", 56},
-		{"-cases setup -phase 200ms", "setup-plain setup-lanes setup-ordered setup-large setup-mysql setup-pooler", 23},
+		{"-cases setup -phase 200ms", "setup-plain setup-lanes setup-ordered setup-large setup-mysql setup-pooler", 21},
 		{"-cases table,mysql-table -phase 200ms -delay 1ms", "table-asynq-full table-asynq-steady table-rabbitmq-full table-rabbitmq-steady " +
 			"mysql-table-asynq-full mysql-table-asynq-steady mysql-table-rabbitmq-full mysql-table-rabbitmq-steady", 12},
 		{"-cases history,mysql-history -history 2500", "history mysql-history", 6},
