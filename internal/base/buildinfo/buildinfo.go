@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -39,14 +38,6 @@ func Read() Info {
 	}
 	return infoOf(build)
 }
-
-// Program returns the path of the main package, which is the same in all releases of a program.
-var Program = sync.OnceValue(func() string {
-	if build, ok := debug.ReadBuildInfo(); ok {
-		return build.Path
-	}
-	return ""
-})
 
 // devel is Go's version of a program for which it has recorded no commit.
 const devel = "(devel)"
