@@ -186,7 +186,7 @@ func TestARenameLeavesTheGapToTheOperator(t *testing.T) {
 					back := w.start("shop", renamed)
 					api.fire(2)
 					w.wantRuns("posted:[2]")
-					w.wantProblems("came_back: ledger is back", "unmatched")
+					w.wantProblems("came_back: ledger is back", "Otherwise, replay the events")
 					back.retryAndReplay("ledger")
 					w.wantRuns("posted:[1]")
 					w.wantProblems()

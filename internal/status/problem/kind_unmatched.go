@@ -81,7 +81,8 @@ func describeUnmatched(s *read.State, u read.Unreceived, o unmatched.Open) Findi
 	case unmatched.NoReceiver:
 		f.What = fmt.Sprintf("%s matched no receiver since %s", events, since)
 		deploy := "deploy its receiver, then replay the events:"
-		if slices.ContainsFunc(u.Known.Receivers(o.Name, o.Service), u.Known.Records.HasGap) {
+		hasGap := func(name string) bool { return u.Known.Records.HasGap(u.Known.Records.GapName(name)) }
+		if slices.ContainsFunc(u.Known.Receivers(o.Name, o.Service), hasGap) {
 			deploy = "replay the events:"
 		} else if o.IsNew() {
 			deploy = "deploy its receiver. If a new one starts before " + s.Clock(o.NewUntil) + ", it gets the events by itself. " +
