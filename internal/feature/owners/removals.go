@@ -53,6 +53,11 @@ func (r *Records) GapName(current string) string {
 	return current
 }
 
+// IsOrdered reports whether a receiver is ordered. It checks all of its names, because only the current one's record has to say so.
+func (r *Records) IsOrdered(name string) bool {
+	return slices.ContainsFunc(append(r.Linked(name), name), func(one string) bool { return r.Receiver(one) != nil && r.Receiver(one).Ordered })
+}
+
 // HasGap reports whether a receiver is back after a removal, and an operator has yet to decide about what it has missed.
 func (r *Records) HasGap(name string) bool {
 	removal, _, found := r.Removal(name)

@@ -196,6 +196,36 @@ func TestARenameLeavesTheGapToTheOperator(t *testing.T) {
 	}
 }
 
+func TestTheGapOfARenamedOrderedReceiverRunsInItsOrder(t *testing.T) {
+	for name, before := range map[string][]string{"one former name": {"ledger"}, "two former names": {"ledger", "journal"}} {
+		t.Run(name, func(t *testing.T) {
+			inTown(t, func(w *town) {
+				api := w.open("shop")
+				w.start("shop", w.posting(byCustomer, before[len(before)-1])).stop()
+				w.start("shop", w.posting(byCustomer, before[0], before[1:]...)).stop()
+				w.start("shop", removing("ledger"))
+				api.fire(1, 2)
+				time.Sleep(time.Minute)
+				api.fire(3, 4)
+				back := w.start("shop", w.posting(byCustomer, "books", before...))
+				w.wantProblems("It is ordered", "unmatched")
+				back.stop()
+				_, _, err := ops.Retry(w.Context(), back, store.Filter{Receiver: "books", Status: waybill.Cancelled}, ops.Action{})
+				w.must(err)
+				_, err = ops.Replay(w.Context(), w.tool, "books", store.EventFilter{}, ops.Action{})
+				if err == nil || !strings.Contains(err.Error(), "books hasn't planned the retried events") {
+					w.Fatalf("the replay has returned %v, although it would overtake the retried events", err)
+				}
+				back.run(w.db.Logger)
+				back.retryAndReplay("books")
+				if got := w.takeRuns()["posted"]; !slices.Equal(got, numbers(1, 4)) {
+					w.Fatalf("the order is %v", got)
+				}
+			})
+		})
+	}
+}
+
 func TestAReceiverThatHasMissedNothingComesBackQuietly(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop", w.receiver("fax")).stop()

@@ -221,10 +221,15 @@ func CloseGap(ctx context.Context, db sqldb.Tables, records *owners.Records, nam
 
 // AwaitRetried waits until the receiver's relay has planned the events from before its removal that an operator has
 // retried. Otherwise a replay of the gap would put later events before them.
-func AwaitRetried(ctx context.Context, db sqldb.Tables, name string, last owners.Removal) error {
+func AwaitRetried(ctx context.Context, db sqldb.Tables, records *owners.Records, name string) error {
+	last, _, _ := records.Removal(records.GapName(name))
+	names := Names(records, name) // those that may still have such events
 	for began := time.Now(); time.Since(began) < planningWait; clock.Sleep(ctx, planningWait/100) {
-		rows, err := pending(ctx, db, stored.PlaceholderReceiver(name))
-		if err != nil || !slices.ContainsFunc(rows, func(w row) bool { return w.event <= last.GapAfter }) {
+		rows, err := pending(ctx, db, stored.PlaceholderReceiver(names[0]))
+		if !slices.ContainsFunc(rows, func(w row) bool { return w.event <= last.GapAfter }) {
+			names = names[1:]
+		}
+		if err != nil || len(names) == 0 {
 			return err
 		}
 	}

@@ -56,7 +56,7 @@ func gaps(s *read.State) (found []Finding) {
 			replay := command.Action{Verb: command.ToReplay, Receivers: []string{fact.Name}}.From(last.GapSince)
 			dismiss := command.Action{Verb: command.ToDismiss, Kind: string(CameBack), Filter: command.To(fact.Name)}
 			order := ""
-			if records.Receiver(fact.Name).Ordered {
+			if records.IsOrdered(fact.Name) {
 				order = "It is ordered, and those events would now run after the ones that it has got since its return."
 			}
 			found = append(found, Finding{
