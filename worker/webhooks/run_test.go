@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -241,6 +242,48 @@ func TestTheStatusDescribesOnlyTheEndpointThatIsNotDisabled(t *testing.T) {
 				b.Errorf("the failure has moved from %s to %s", first, since)
 			}
 		}
+	})
+}
+
+func TestADisabledEndpointFiresOnFailureAndIsRetriedWithHandled(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(b *testBundle) {
+		var enabled atomic.Bool
+		b.answer = func(id string, _ int) int { return map[string]int{"a": http.StatusOK, "gone": http.StatusGone}[id] }
+		b.lookupErr = func(id string) error {
+			if id == "a" && !enabled.Load() {
+				return ErrDeleted
+			}
+			return nil
+		}
+		b.options.OnFailure = "webhook.failed"
+		b.others = []waybill.Receiver{{Key: "notify", Event: "webhook.failed", Run: func(_ context.Context, d *waybill.Delivery) error {
+			if strings.Contains(string(d.Event.Payload), `"gone"`) {
+				return waybill.Permanent(errors.New("refused"))
+			}
+			return nil
+		}}}
+		b.start()
+		b.fire(0, 3, "a")
+		b.fire(3, 4, "gone")
+		time.Sleep(10 * time.Minute)
+		report, err := ops.Status(b.Context(), b.store, nil)
+		isAboutGone := func(p ops.Problem) bool { return strings.HasPrefix(p.Text, "1 delivery to webhooks failed for good") }
+		if err != nil || !slices.ContainsFunc(report.Problems, isAboutGone) {
+			b.Errorf("got the problems %+v and %v, want one about the failure that nobody has handled", report.Problems, err)
+		}
+
+		enabled.Store(true)
+		endpoint, withHandled := store.Filter{Receiver: "webhooks", Target: "a"}, operator
+		withHandled.Handled = true
+		if n, handled, err := ops.Retry(b.Context(), b.store, endpoint, operator); n != 0 || handled != 3 || err != nil {
+			b.Errorf("retried %d and left out %d, want 0 and 3: %v", n, handled, err)
+		}
+		if n, _, err := ops.Retry(b.Context(), b.store, endpoint, withHandled); n != 3 || err != nil {
+			b.Errorf("retried %d with Handled, want 3: %v", n, err)
+		}
+		time.Sleep(2 * time.Minute)
+		b.wantDeliveries(waybill.Succeeded, 6) // with those of the three failure events
 	})
 }
 

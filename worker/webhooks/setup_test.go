@@ -58,6 +58,7 @@ type testBundle struct {
 	retryAfter string
 	lookupErr  func(id string) error
 	middleware []worker.Middleware
+	others     []waybill.Receiver
 
 	mu       sync.Mutex
 	requests map[string][]request
@@ -86,6 +87,9 @@ func (b *testBundle) open() {
 	waybill.Declare[order](reg, "order.placed")
 	b.receiver = &receiver{lookup: lookup, options: b.options.withDefaults(), transport: b}
 	register(reg, "webhooks", endpointsOf, b.receiver)
+	for _, other := range b.others {
+		reg.Add(other)
+	}
 	b.store = sqlitetest.Memory(b, reg)
 }
 
