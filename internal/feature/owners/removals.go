@@ -44,7 +44,8 @@ func (r *Records) BackSince(name string, now time.Time) (back time.Time) {
 	return back
 }
 
-// GapName returns the name that has a receiver's gap. That is its current one, unless it has only got that since its removal.
+// GapName returns the name under which a receiver's gap is recorded. That is a former name if the receiver has been renamed
+// since its removal, and otherwise the current one.
 func (r *Records) GapName(current string) string {
 	formers := r.Linked(current)
 	if _, _, wasRemoved := r.Removal(current); !wasRemoved && slices.ContainsFunc(formers, r.HasGap) {
@@ -53,7 +54,7 @@ func (r *Records) GapName(current string) string {
 	return current
 }
 
-// IsOrdered reports whether a receiver is ordered. It checks all of its names, because only the current one's record has to say so.
+// IsOrdered reports whether a receiver is ordered. It checks all of its names, because a former name's record may not say so.
 func (r *Records) IsOrdered(name string) bool {
 	return slices.ContainsFunc(append(r.Linked(name), name), func(one string) bool { return r.Receiver(one) != nil && r.Receiver(one).Ordered })
 }

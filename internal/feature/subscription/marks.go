@@ -208,7 +208,7 @@ func putMarksInLine(ctx context.Context, db sqldb.Tables) (newest int64, err err
 // OpenLines gives new ordered receivers their first marked events just before they are recorded. With those in its line, a
 // program that declares such a receiver can't write deliveries that would overtake the others.
 func (s *Subscribers) OpenLines(ctx context.Context, db sqldb.Tables, service string, receivers []*waybill.Receiver) error {
-	wasRemoved := map[string]bool{} // under a former name, so an operator decides about its gap
+	wasRemoved := map[string]bool{} // these were removed under a former name, so an operator decides about the missed events
 	for _, r := range receivers {
 		if _, _, found := s.Records.Removal(r.Key); found {
 			wasRemoved[r.RenamedTo()] = true
