@@ -23,6 +23,7 @@ type Removal struct {
 	GapSince time.Time `json:"gap_since"`
 	GapAfter int64     `json:"gap_after"` // the newest event at the removal
 	HadWork  bool      `json:"had_work,omitempty"`
+	Earlier  *Removal  `json:"earlier,omitempty"` // the removal before, if its gap was still open and has become part of this one
 
 	Back   time.Time `json:"back,omitzero"`     // when a relay or worker found it declared again
 	HasGap bool      `json:"has_gap,omitempty"` // since then, until an operator replays or dismisses it

@@ -226,6 +226,87 @@ func TestTheGapOfARenamedOrderedReceiverRunsInItsOrder(t *testing.T) {
 	}
 }
 
+// obey runs the commands that the status advises for a kind of problem.
+func (p *program) obey(kind string) {
+	w := p.town
+	w.Helper()
+	report, err := ops.Status(w.Context(), w.tool, nil)
+	w.must(err)
+	problem := report.Problems[slices.IndexFunc(report.Problems, func(p ops.Problem) bool { return p.Kind == kind })]
+	for step := range strings.SplitSeq(problem.Fix, " && ") {
+		words := strings.Fields(step)
+		after := func(flag string) (at time.Time) {
+			if i := slices.Index(words, flag); i >= 0 {
+				w.must(at.UnmarshalText([]byte(words[i+1])))
+			}
+			return at
+		}
+		receiver := words[slices.Index(words, "--receiver")+1]
+		if slices.Contains(words, "retry") {
+			cancelled := store.Filter{Receiver: receiver, Status: waybill.Cancelled, Since: after("--since"), Until: after("--until")}
+			_, _, err = ops.Retry(w.Context(), p, cancelled, ops.Action{})
+		} else {
+			_, err = ops.Replay(w.Context(), p, receiver, store.EventFilter{Since: after("--since")}, ops.Action{})
+		}
+		w.must(err)
+	}
+}
+
+func TestASecondRemovalKeepsAGapThatIsStillOpen(t *testing.T) {
+	for name, names := range map[string][]string{"with one name": {"ledger"}, "after a rename": {"books", "ledger"}} {
+		t.Run(name, func(t *testing.T) {
+			inTown(t, func(w *town) {
+				api, declared := w.open("shop"), w.posting(waybill.Options{}, names[0], names[1:]...)
+				w.start("shop", w.posting(waybill.Options{}, "ledger")).stop()
+				remover := w.start("shop", removing("ledger"))
+				api.fire(1) // the removal cancels it
+				time.Sleep(time.Minute)
+				api.fire(2)
+				remover.stop()
+				w.start("shop", declared).stop()
+				time.Sleep(time.Minute)
+				api.fire(3)
+				_, _, err := ops.Cancel(w.Context(), w.tool, store.Filter{Receiver: names[0]}, ops.Action{})
+				w.must(err)
+				time.Sleep(2 * time.Hour)
+				api.fire(4)
+				_, err = ops.Remove(w.Context(), w.tool, names[0], ops.Action{})
+				w.must(err)
+				time.Sleep(time.Minute)
+				api.fire(5)
+
+				back := w.start("shop", declared)
+				back.obey("came_back")
+				w.wantRuns("posted:[1 2 4 5]")
+				w.wantProblems()
+			})
+		})
+	}
+}
+
+func TestAGapOutlastsASecondRemovalThatMissesNothing(t *testing.T) {
+	inSmallTown(t, func(w *town) {
+		api := w.open("shop")
+		w.start("shop", w.receiver("fax")).stop()
+		remover := w.start("shop", removing("fax"))
+		api.fire(1)
+		time.Sleep(time.Minute)
+		remover.stop()
+		w.start("shop", w.receiver("fax")).stop()
+		time.Sleep(time.Minute)
+		_, err := ops.Remove(w.Context(), w.tool, "fax", ops.Action{})
+		w.must(err)
+
+		back := w.start("shop", w.receiver("fax"))
+		_, err = ops.Replay(w.Context(), back, "fax", store.EventFilter{}, ops.Action{})
+		w.must(err)
+		w.wantProblems("came_back") // the event is still cancelled
+		back.obey("came_back")
+		w.wantRuns("shop/fax:[1]")
+		w.wantProblems()
+	})
+}
+
 func TestAReceiverThatHasMissedNothingComesBackQuietly(t *testing.T) {
 	inTown(t, func(w *town) {
 		w.start("shop", w.receiver("fax")).stop()

@@ -51,6 +51,10 @@ func Begin(ctx context.Context, st store.Store, records *owners.Records, name st
 	if removal.GapAfter, err = subscription.NewestEvent(ctx, db); err != nil {
 		return err
 	}
+	if earlier, _, _ := records.Removal(records.GapName(name)); records.HasGap(records.GapName(name)) {
+		earlier.Back = cmp.Or(earlier.Back, now)
+		removal.Earlier, removal.GapSince = &earlier, earlier.GapSince
+	}
 	var changes []sqldb.Statement
 	for _, name := range Names(records, name) {
 		rows, err := waiting(ctx, db, name)
@@ -208,7 +212,7 @@ func NoteBack(ctx context.Context, st store.Store, records *owners.Records, name
 		return err
 	}
 	isMissed := func(event string) bool { return stored.Includes(events, event) }
-	removal.HasGap = removal.HadWork || len(fired) == checkedEvents || slices.ContainsFunc(fired, isMissed)
+	removal.HasGap = removal.HadWork || removal.Earlier != nil || len(fired) == checkedEvents || slices.ContainsFunc(fired, isMissed)
 	return owners.Write(ctx, db, fact.Update(db, owners.Encode(removal)))
 }
 

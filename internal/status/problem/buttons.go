@@ -46,14 +46,14 @@ func (f Finding) label(steps command.Steps) string {
 		return fmt.Sprint(verb, " delivery ", a.IDs[0])
 	case a.Verb != command.ToRetry:
 		return verb
+	case a.Status == waybill.Cancelled:
+		return f.say("Retry cancelled deliveries")
 	case len(steps) > 1:
 		return f.say("Retry pending and failed deliveries")
 	case a.Lost:
 		return "Release lost runs"
 	case a.Now, a.Early:
 		return f.say("Retry pending deliveries now")
-	case a.Status == waybill.Cancelled:
-		return f.say("Retry cancelled deliveries")
 	case (f.Kind == Failed && !f.HasFired) || f.Kind == FailureUnreceived: // the others count different deliveries
 		return "Retry " + words.Grouped(f.Deliveries) + " failed"
 	}
