@@ -50,7 +50,7 @@ func TestARemedyIsTheSameAsAButtonACommandAndInGo(t *testing.T) {
 			}
 		},
 	}
-	for _, each := range incidents.All(t) {
+	for _, each := range incidents.All() {
 		if each.Kind == "" || each.Stores()[0].New == nil { // those with their own server only advise SQL
 			continue
 		}

@@ -34,7 +34,7 @@ func TestEachProblemInABrowser(t *testing.T) {
 	t.Cleanup(site.Close)
 	page := browser.Start(t).NewPage(browser.Options{})
 	visited := map[problem.Kind]bool{}
-	for _, each := range incidents.All(t) {
+	for _, each := range incidents.All() {
 		for i, setup := range each.Setups() {
 			if each.Kind == "" || (i > 0 && !soak.Full) {
 				continue

@@ -106,7 +106,7 @@ func TestAlertsNameKnownKinds(t *testing.T) {
 	}
 	for _, selector := range selectors {
 		for kind := range strings.SplitSeq(string(selector[1]), "|") {
-			if !slices.Contains(Kinds(), Kind(kind)) {
+			if Kind(kind).Rank() < 0 {
 				t.Errorf("an alert selects the unknown kind %q", kind)
 			}
 		}

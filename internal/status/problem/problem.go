@@ -106,15 +106,6 @@ func (f Finding) Describe(advise func(string) string) (text, command string) {
 	return strings.Join(lines, "\n"), advise(remedy.Command)
 }
 
-// Kinds returns all kinds, the most urgent first.
-func Kinds() []Kind {
-	all := make([]Kind, len(kinds))
-	for i, d := range kinds {
-		all[i] = d.Kind
-	}
-	return all
-}
-
 // Rank is lower for a more urgent kind.
 func (k Kind) Rank() int {
 	return slices.IndexFunc(kinds, func(d *definition) bool { return d.Kind == k })

@@ -32,7 +32,7 @@ import (
 
 func TestDashboardAgreesWithTheStatus(t *testing.T) {
 	t.Parallel()
-	for _, incident := range incidents.All(t) {
+	for _, incident := range incidents.All() {
 		for _, kind := range incident.Stores() {
 			name := incident.Title() + "/" + kind.Name
 			test := func(t *testing.T) {

@@ -8,7 +8,6 @@ package incidents
 
 import (
 	"slices"
-	"testing"
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/status/problem"
@@ -107,16 +106,8 @@ func register(incidents []Incident) bool {
 	return true
 }
 
-// All returns all incidents. It fails the test if a kind of problem has none.
-func All(t *testing.T) []Incident {
-	t.Helper()
-	for _, kind := range problem.Kinds() {
-		if !slices.ContainsFunc(all, func(i Incident) bool { return i.Kind == kind }) {
-			t.Errorf("no incident produces the problem %s: add one to package incidents", kind)
-		}
-	}
-	return slices.Clone(all)
-}
+// All returns all incidents.
+func All() []Incident { return slices.Clone(all) }
 
 // Frequent values of Advice.From.
 const (

@@ -18,7 +18,7 @@ func TestProblemsThatNeedAPersonLast(t *testing.T) {
 		problem.Removed, problem.CameBack, problem.Unmatched, problem.Undeclared, problem.Abandoned,
 		problem.ScheduleFailing, problem.FailureUnreceived,
 	}
-	for _, incident := range All(t) {
+	for _, incident := range All() {
 		if !slices.Contains(lasting, incident.Kind) {
 			continue
 		}
