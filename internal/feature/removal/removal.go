@@ -51,9 +51,11 @@ func Begin(ctx context.Context, st store.Store, records *owners.Records, name st
 	if removal.GapAfter, err = subscription.NewestEvent(ctx, db); err != nil {
 		return err
 	}
-	if earlier, _, _ := records.Removal(records.GapName(name)); records.HasGap(records.GapName(name)) {
-		earlier.Back = cmp.Or(earlier.Back, now)
-		removal.Earlier, removal.GapSince = &earlier, earlier.GapSince
+	for _, name := range Names(records, name) { // one that an operator has unsubscribed looks removed, but can have the gap
+		if earlier, _, _ := records.Removal(name); removal.Earlier == nil && (earlier.HasGap || records.HasGap(name)) {
+			earlier.Back = cmp.Or(earlier.Back, now)
+			removal.Earlier, removal.GapSince = &earlier, earlier.GapSince
+		}
 	}
 	var changes []sqldb.Statement
 	for _, name := range Names(records, name) {

@@ -41,7 +41,7 @@ func removedWork(s *read.State) (found []Finding) {
 			Kind: Removed, Receivers: []string{o.Receiver}, Since: last.At, Deliveries: o.Events,
 			What: fmt.Sprintf("%s was removed at %s, before it had run %s, the oldest from %s",
 				o.Receiver, s.Clock(last.At), countEvents(o), s.Clock(o.Since)),
-			Remedy: do("If you don't need them, run `"+dismiss.String()+"`. "+advice, retryRemoved(o.Receiver, &last)...).or(dismiss),
+			Remedy: do("If you don't need them, run `"+dismiss.String()+"`. "+advice, retryRemoved(u.Known.Records, o.Receiver, &last)...).or(dismiss),
 		})
 	}
 	return found
@@ -64,7 +64,7 @@ func gaps(s *read.State) (found []Finding) {
 				Kind:    CameBack, Receivers: []string{fact.Name}, Since: last.GapSince,
 				What: fmt.Sprintf("%s is back after its removal at %s, and hasn't got the events from that gap", fact.Name, s.Clock(last.At)),
 				Remedy: do("If it doesn't need them, run `"+dismiss.String()+"`. "+
-					"Otherwise, retry what the removal has cancelled, and replay the rest:", append(retryRemoved(fact.Name, &last), replay)...).or(dismiss),
+					"Otherwise, retry what the removal has cancelled, and replay the rest:", append(retryRemoved(records, fact.Name, &last), replay)...).or(dismiss),
 			})
 		}
 	}
@@ -72,13 +72,16 @@ func gaps(s *read.State) (found []Finding) {
 }
 
 // retryRemoved has one step for each removal, which leaves out what was cancelled for other reasons while the receiver was back.
-func retryRemoved(receiver string, last *owners.Removal) (steps command.Steps) {
+// Each name needs its own step too, because the stock command doesn't know the program's Rename.
+func retryRemoved(records *owners.Records, receiver string, last *owners.Removal) (steps command.Steps) {
 	for ; last != nil; last = last.Earlier {
-		retry := command.Retry(store.Filter{Status: waybill.Cancelled, Receiver: receiver}).From(last.At)
-		if !last.Back.IsZero() {
-			retry.Until = last.Back.Add(time.Second).Truncate(time.Second)
+		for _, name := range append([]string{receiver}, records.Linked(receiver)...) {
+			retry := command.Retry(store.Filter{Status: waybill.Cancelled, Receiver: name}).From(last.At)
+			if !last.Back.IsZero() {
+				retry.Until = last.Back.Add(time.Second).Truncate(time.Second)
+			}
+			steps = append(command.Steps{retry}, steps...)
 		}
-		steps = append(command.Steps{retry}, steps...)
 	}
 	return steps
 }
