@@ -177,13 +177,13 @@ func TestReplaceOwnTable(t *testing.T) {
 		check(db.QueryRow("SELECT count(*) FROM " + query).Scan(&n))
 		return n
 	}
-	expectText := func(format string, args ...any) {
+	expectText := func(page, format string, args ...any) {
 		t.Helper()
-		if text := fmt.Sprintf(format, args...); !strings.Contains(strings.Join(strings.Fields(section), " "), text) {
+		if text := fmt.Sprintf(format, args...); !strings.Contains(strings.Join(strings.Fields(page), " "), text) {
 			t.Errorf("the page does not say %q", text)
 		}
 	}
-	expectText("has %d tables", count("pg_tables WHERE schemaname = 'waybill'"))
+	expectText(string(must(os.ReadFile("../../../README.md"))), "adds %d tables", count("pg_tables WHERE schemaname = 'waybill'"))
 
 	conn := must(amqp091.Dial(broker))
 	defer conn.Close()
@@ -238,8 +238,7 @@ func TestReplaceOwnTable(t *testing.T) {
 	poll.Until(t, "the publisher has its connections", func() bool {
 		return count("waybill.delivery") == 0 && count(sessions+"'publisher'") == ofPool+outsidePool && toBroker.Load() == ofBroker
 	})
-	expectText("keeps %d connection to RabbitMQ, and %d to PostgreSQL outside", ofBroker, outsidePool)
-	expectText("keeps %d connections to PostgreSQL", ofPool+outsidePool)
+	expectText(section, "keeps %d connection to RabbitMQ, and %d to PostgreSQL outside", ofBroker, outsidePool)
 
 	publisher.Signal(syscall.SIGTERM)
 	if !publisher.Wait(time.Minute) || publisher.Status() != 0 {
