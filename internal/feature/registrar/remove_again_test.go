@@ -151,3 +151,63 @@ func TestWorkThatWasDueCanBeRetriedAfterASecondRemoval(t *testing.T) {
 		w.wantRuns("shop/fax:[1]")
 	})
 }
+
+// endFormerName renames ledger to books, and then ends the former name.
+func (w *town) endFormerName() (books declaration) {
+	books = w.posting(waybill.Options{}, "books")
+	w.start("shop", w.posting(waybill.Options{}, "ledger")).stop()
+	w.start("shop", w.posting(waybill.Options{}, "books", "ledger")).stop()
+	w.start("shop", books).stop()
+	time.Sleep(time.Minute)
+	_, err := ops.Unsubscribe(w.Context(), w.tool, "ledger", ops.Action{})
+	w.must(err)
+	return books
+}
+
+func TestTheAdviceForAGapWorksWithAFormerNameThatHasNoRows(t *testing.T) {
+	inSmallTown(t, func(w *town) {
+		books := w.endFormerName()
+		w.open("shop").fire(1)
+		w.removeByHand("books")
+		w.db.Exec("DELETE FROM #process") // as after a day
+		w.start("shop", books)
+		w.obey("came_back")
+		w.wantRuns("posted:[1]")
+	})
+}
+
+func TestTheAdviceForAGapLeavesAFormerNameToItsNewService(t *testing.T) {
+	inSmallTown(t, func(w *town) {
+		books := w.endFormerName()
+		w.open("shop").fire(1)
+		w.removeByHand("books")
+		w.start("bank", w.receiver("ledger")).stop()
+		w.handOver(ops.HandOverRequest{Receiver: "ledger", To: "bank"}, 0)
+		bank := w.start("bank", w.receiver("ledger"))
+		bank.stop()
+		bank.fire(2)
+		_, _, err := ops.Cancel(w.Context(), w.tool, store.Filter{Receiver: "ledger"}, ops.Action{})
+		w.must(err)
+		_, err = ops.Dismiss(w.Context(), w.tool, "came_back", "ledger", ops.Action{})
+		w.must(err)
+
+		bank.run(w.db.Logger)
+		w.start("shop", books)
+		w.obey("came_back")
+		w.wantRuns("posted:[1]")
+	})
+}
+
+func TestReopenDoesNotUseANameThatHasEnded(t *testing.T) {
+	inSmallTown(t, func(w *town) {
+		before := w.start("shop", w.posting(waybill.Options{}, "ledger"))
+		before.fire(1)
+		w.wantRuns("posted:[1]")
+		before.stop()
+		w.start("shop", w.endFormerName())
+		again := ops.ReplayRequest{Receivers: []string{"books"}, Events: store.EventFilter{IDs: []int64{1}}, Reopen: true}
+		_, err := ops.ReplayAll(w.Context(), w.tool, again, ops.Action{})
+		w.must(err)
+		w.wantRuns("posted:[1]")
+	})
+}

@@ -35,9 +35,11 @@ const (
 	planningWait  = 10 * time.Second
 )
 
-// Names returns a receiver's name together with its former ones, whose rows are its work too.
+// Names returns a receiver's name together with its former ones, whose rows are its work too, unless another service has them now.
 func Names(records *owners.Records, name string) []string {
-	return append([]string{name}, records.Linked(name)...)
+	own := records.Receiver(name)
+	isOthers := func(other string) bool { return own != nil && records.IsOthers(other, own.Service) }
+	return append([]string{name}, slices.DeleteFunc(records.Linked(name), isOthers)...)
 }
 
 // Begin removes a receiver, which may only have rows and no record. The status will report the work that was due before dueBefore.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/feature/owners"
+	"github.com/waybill-go/waybill/internal/feature/removal"
 	"github.com/waybill-go/waybill/internal/feature/unmatched"
 	"github.com/waybill-go/waybill/internal/status/command"
 	"github.com/waybill-go/waybill/internal/status/read"
@@ -75,7 +76,7 @@ func gaps(s *read.State) (found []Finding) {
 // Each name needs its own step too, because the stock command doesn't know the program's Rename.
 func retryRemoved(records *owners.Records, receiver string, last *owners.Removal) (steps command.Steps) {
 	for ; last != nil; last = last.Earlier {
-		for _, name := range append([]string{receiver}, records.Linked(receiver)...) {
+		for _, name := range removal.Names(records, receiver) {
 			retry := command.Retry(store.Filter{Status: waybill.Cancelled, Receiver: name}).From(last.At)
 			if !last.Back.IsZero() {
 				retry.Until = last.Back.Add(time.Second).Truncate(time.Second)

@@ -10,6 +10,7 @@ import (
 	"github.com/waybill-go/waybill"
 	"github.com/waybill-go/waybill/internal/base/input"
 	"github.com/waybill-go/waybill/internal/base/stored"
+	"github.com/waybill-go/waybill/internal/feature/owners"
 	"github.com/waybill-go/waybill/internal/status/phrase"
 	"github.com/waybill-go/waybill/internal/text/words"
 	"github.com/waybill-go/waybill/store"
@@ -109,6 +110,9 @@ func checkReceiver(ctx context.Context, st store.Store, now *Overview, receiver 
 	}
 	if slices.Contains(known, receiver) {
 		return nil
+	}
+	if records, err := owners.Read(ctx, st.Tables()); err == nil && len(records.Linked(receiver)) > 0 {
+		return nil // a former name, under which the status also advises retries
 	}
 	return UnknownReceiver(receiver, SortedSet(known))
 }
