@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -60,6 +61,7 @@ func (p program) copy(files ...string) string {
 		text := must(os.ReadFile(name))
 		if p.commit != "" {
 			text = must(command(".", "git", "show", p.commit+":./"+name))
+			text = bytes.ReplaceAll(text, []byte("NewRegistry()"), []byte(`NewRegistry("shop")`)) // the upgrade step
 		}
 		must(0, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
