@@ -23,6 +23,7 @@ type ledger struct {
 	declared   []*receiver // of all releases
 	number     int64       // of the last event
 	misspelled *work       // the first row from SQL that no receiver gets
+	dropped    bool        // paid has been fired after its last receiver had dropped it
 	violations []violation
 	nextAnswer map[*receiver]*answer // for the work of the next event
 }

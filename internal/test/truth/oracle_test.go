@@ -205,3 +205,14 @@ func (r *receiver) isPlausible(p ops.Problem) bool {
 	}
 	return p.Kind != "throttled" || r.deferred
 }
+
+// isAboutSharedQueue reports whether a problem rightly says that several services use one queue. The status says so even
+// before any work is held up.
+func (s *scenario) isAboutSharedQueue(p ops.Problem) bool {
+	return s.sharesQueue() && len(s.services) > 1 && p.Kind == "different_receivers" && strings.Contains(p.Text, "share the queue")
+}
+
+// isAboutDroppedEvent reports whether a problem rightly says that an event is still fired although nobody receives it any more.
+func (s *scenario) isAboutDroppedEvent(p ops.Problem) bool {
+	return s.dropped && p.Kind == "unmatched" && strings.Contains(p.Text, "named "+paid)
+}

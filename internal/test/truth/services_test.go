@@ -204,6 +204,8 @@ func (s *scenario) keepFiring(event string, own *receiver) {
 	next = func() {
 		hasHadReceiver := slices.ContainsFunc(s.declared, func(r *receiver) bool { return r.gets(event) || r.lost == event })
 		if own == nil && hasHadReceiver {
+			isWanted := slices.ContainsFunc(s.receivers(), func(r *receiver) bool { return r.gets(event) })
+			s.dropped = s.dropped || (event == paid && !isWanted)
 			s.fire(event, s.stock)
 		} else if own != nil && own.service.store.Info().Registry.Receiver(own.name) != nil {
 			s.fire(event, own.service.store)

@@ -158,12 +158,14 @@ func (s *scenario) check() {
 	want := s.judge()
 	for program, report := range s.statuses() {
 		s.count("checks: " + want.verdict.String())
-		if want.verdict == notOK && report.OK {
+		problems := slices.DeleteFunc(report.Problems, s.isAboutDroppedEvent)
+		if want.verdict == notOK && (report.OK || len(problems) == 0) {
 			s.mistake("false OK", want.cause, "%s status is OK, but %s", program, want.work)
 		}
-		for _, p := range report.Problems {
+		for _, p := range problems {
 			r := s.receiver(p.Receiver)
 			switch {
+			case s.isAboutSharedQueue(p):
 			case want.verdict == ok:
 				s.mistake("false alarm", p.Kind, "%s status: %s", program, p.Text)
 			case r != nil && !r.isPlausible(p):
@@ -196,9 +198,13 @@ func (s *scenario) followAdviceTooEarly() {
 func (s *scenario) isHealthy(r *receiver) bool {
 	isBusy := slices.ContainsFunc(r.works, (*work).owed)
 	isPaused := r.service.lanePaused || slices.Contains(slices.Collect(maps.Values(r.paused)), true)
-	sharesQueue := s.queue != nil && r.service.lane == waybill.DefaultLane
-	return r.isServed() && r.troubled.IsZero() && len(r.answers) == 0 && !isBusy && !isPaused && !sharesQueue &&
+	return r.isServed() && r.troubled.IsZero() && len(r.answers) == 0 && !isBusy && !isPaused && !s.sharesQueue() &&
 		!r.isOfSchedule()
+}
+
+// sharesQueue reports whether all services put their messages into the same queue.
+func (s *scenario) sharesQueue() bool {
+	return s.queue != nil && s.services[0].lane == waybill.DefaultLane
 }
 
 // recover ends the traffic and the faults. With the advised commands, all work must arrive and the status become OK.
