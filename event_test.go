@@ -129,7 +129,7 @@ func TestDecodeErrorsNameTheRemedy(t *testing.T) {
 	for text, want := range map[string][]string{
 		`{"by": "ada", "at": ` + naive + `}`: {offset, "timestamptz"},
 		`{"at": "2030-01-31"}`:               {offset},
-		`{"insured": "7"}`:                   {"Insured of type"},
+		`{"Insured": "7"}`:                   {"Insured of type"},
 		`"{\"by\": \"ada\"}"`:                {"encoded twice", "JSON.stringify"},
 		`"ada"`:                              {"order: json: cannot unmarshal string"},
 	} {
