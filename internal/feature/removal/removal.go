@@ -53,7 +53,7 @@ func Begin(ctx context.Context, st store.Store, records *owners.Records, name st
 	if removal.GapAfter, err = subscription.NewestEvent(ctx, db); err != nil {
 		return err
 	}
-	for _, name := range Names(records, name) { // one that an operator has unsubscribed looks removed, but can have the gap
+	for _, name := range Names(records, name) { // an unsubscribed name looks removed, but its gap can still be open
 		if earlier, _, _ := records.Removal(name); removal.Earlier == nil && (earlier.HasGap || records.HasGap(name)) {
 			earlier.Back = cmp.Or(earlier.Back, now)
 			removal.Earlier, removal.GapSince = &earlier, earlier.GapSince
